@@ -128,6 +128,11 @@ class CheckResult(Result):
         return int(self.data["scenarios"][0]["runs"])
 
     @property
+    def not_tried(self) -> list[str]:
+        """The fault families that a search that passed has not tried."""
+        return list(self.data["scenarios"][0]["not_tried"])
+
+    @property
     def failures(self) -> list[dict[str, Any]]:
         """The distinct failures, each with its "property"."""
         return list(self.data["scenarios"][0]["failures"])

@@ -48,3 +48,12 @@ def test_an_exception_after_the_stop_time_fails_the_run(tmp_path):
     with pytest.raises(SimulationFailure, match="timer give_up") as caught:
         run(tmp_path / "late.ron")
     assert caught.value.result.verdict == "panicked"
+
+
+@pytest.mark.parametrize("delay", [0.05, 5, 3600])
+def test_a_timer_fires_after_a_test_has_returned(tmp_path, delay):
+    (tmp_path / "late.py").write_text(LATE_NODE.replace("after(5,", f"after({delay},"))
+    path = tmp_path / "late.ron"
+    path.write_text('(name: "late", nodes: 1, protocol: Python("late.py"))')
+    with pytest.raises(SimulationFailure, match="too late"):
+        simulate(path, seeds=1)(lambda sim: sim.request(0, "Propose", "a"))()

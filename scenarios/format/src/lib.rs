@@ -66,6 +66,7 @@ pub use read::{
     Overrides, ReadResult, Variant, describe, includes_point, read, read_axes, validate,
     with_default_settings,
 };
+pub use scenario::default_end::LATEST_END;
 pub use scenario::environment::{Environment, steps_without_node};
 pub use scenario::stop::{StopConditions, StopWhen};
 pub use scenario::{Scenario, StatedFaultModel, TraceLevel, confidentiality};

@@ -76,10 +76,10 @@ pub(crate) fn can_end_early(scenario: &Scenario) -> bool {
 }
 
 /// Returns the `stop.at` of a run over UDP, whose processes must know it in advance. If the run
-/// [awaits its workload](Scenario::awaits_workload), a simulation determines it.
+/// [awaits its inputs](Scenario::awaits_inputs), a simulation determines it.
 #[must_use]
 pub fn planned_stop(scenario: &Scenario) -> SimDuration {
-    if !scenario.awaits_workload() || !scenario.protocol.nodes.is_reproducible() {
+    if !scenario.awaits_inputs() || !scenario.protocol.nodes.is_reproducible() {
         return scenario.stop.at;
     }
     let simulated = evaluate(scenario, RunOptions::default());

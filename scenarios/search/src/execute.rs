@@ -91,8 +91,7 @@ impl Worker {
             return ControlFlow::Continue(None);
         };
         let run = search.run_within_fault_model(&mut replications, options);
-        let mut trial = Trial::new(&search, replications.scenario(), &run, options, checks);
-        trial.is_settled = kind == RunKind::Settled;
+        let trial = Trial::new(&search, replications.scenario(), &run, options, kind, checks);
         self.engines.insert(key, replications);
         if run.stop_reason == StopReason::Interrupted && trial.failures.is_empty() {
             return ControlFlow::Break(());

@@ -1,6 +1,7 @@
 //! The identity of a failure, which determines whether two runs fail in the same way.
 
 use format::AssertionClass;
+use kernel::time::Moment;
 use run::{AssertionResult, Run, Verdict};
 use serde::{Deserialize, Serialize};
 
@@ -90,9 +91,11 @@ impl Failure {
 
     /// Returns whether an event after `stop.at` causes this failure in a run.
     pub(super) fn is_late_in(&self, run: &Run) -> bool {
+        let is_after_stop = |event: Moment| event.at.as_nanos() > run.metrics.virtual_time_ns;
         let is_late = |it: &AssertionResult| {
             it.outlasts_run
-                && it.violating_event().is_some()
+                && (it.violating_event().is_some()
+                    || it.decisive_event().is_some_and(is_after_stop))
                 && Failure::from_result(it).property == self.property
         };
         run.late_failure().is_some()

@@ -13,10 +13,11 @@ use serde::{Deserialize, Serialize};
 
 use super::execute::{Task, run_each};
 use super::first_run::FirstRun;
+use super::late_end::end_before_costly_repair;
 use super::policy::Policy;
 use super::runner::{RUNS_PER_COMBINATION, RunKind, is_checked_under_faults};
 use super::seeds::RUNS_PER_SEARCH_SEED;
-use super::{Chaos, ScenarioLoader, Search, SearchSeeds, ShrinkOptions};
+use super::{Chaos, ScenarioLoader, Search, SearchSeeds, ShrinkOptions, StatedFault};
 
 /// The factor of the cost of a failed run, which is repeated to find the faults that it needs.
 const FAILURE_FACTOR: u64 = 3;
@@ -26,8 +27,12 @@ pub struct SearchPlan<'p> {
     loader: ScenarioLoader<'p>,
     scenario: &'p Scenario,
     chaos: Option<Chaos>,
-    /// The scenario with the time at which it has settled as its `stop.at`, if it has such a time.
+    /// The scenario with the time at which most runs end as its `stop.at`, if they end early.
     pub(super) settled: Option<Scenario>,
+    /// The kind of those runs.
+    pub(super) early_kind: RunKind,
+    /// The fault that some run must have.
+    pub(super) stated_fault: Option<StatedFault>,
     /// The generator for that scenario, whose faults start before its work is done.
     settled_chaos: Option<Chaos>,
     /// The first execution of run 1, if the nodes are programs and there has been one.
@@ -152,6 +157,8 @@ impl<'p> SearchPlan<'p> {
             scenario,
             chaos: None,
             settled: None,
+            early_kind: RunKind::Settled,
+            stated_fault: None,
             settled_chaos: None,
             first_run: OnceLock::new(),
             fault_free_assertions: Vec::new(),
@@ -176,7 +183,10 @@ impl<'p> SearchPlan<'p> {
         if faults.is_none() && (faults.max_faulty.is_some() || faults.varies_settings) {
             return Err(PlanError::Contradictory);
         }
-        let settlement = settlement(scenario, faults);
+        let settlement = early_end(scenario, faults).map(|(kind, settlement)| {
+            self.early_kind = kind;
+            settlement
+        });
         self.settled = settlement.map(|it| scenario.ending_at(it.end));
         if faults.is_none() {
             return Ok(self);
@@ -197,6 +207,7 @@ impl<'p> SearchPlan<'p> {
             let skipped = chaos.skipped_families().iter();
             return Err(PlanError::NoFaults(skipped.map(|it| (it.0.name(), it.1)).collect()));
         }
+        self.stated_fault = StatedFault::new(scenario, &settings, &chaos);
         if chaos.is_empty() {
             return self.with_faults(&RandomFaults::NONE);
         }
@@ -279,7 +290,7 @@ impl<'p> SearchPlan<'p> {
     pub fn source(&self, seed: u64) -> Search<'_> {
         match (self.kind(seed), &self.settled) {
             (RunKind::FaultFree, _) => Search { chaos: None, ..self.runs() },
-            (RunKind::Settled, Some(scenario)) => {
+            (RunKind::Settled | RunKind::Shortened, Some(scenario)) => {
                 Search { scenario, chaos: self.settled_chaos.as_ref(), ..self.runs() }
             }
             _ => self.runs(),
@@ -310,7 +321,7 @@ impl<'p> SearchPlan<'p> {
         {
             RunKind::FaultFree
         } else if self.settled.is_some() && position(group) != 5 {
-            RunKind::Settled
+            self.early_kind
         } else {
             RunKind::Full
         }
@@ -334,8 +345,9 @@ impl<'p> SearchPlan<'p> {
     }
 }
 
-/// Returns the early end of the runs of a search, if its assertions and inputs allow one.
-fn settlement(scenario: &Scenario, faults: &RandomFaults) -> Option<Settlement> {
+/// Returns the kind and the end of the runs of a search that end early, if its assertions and inputs
+/// allow any.
+fn early_end(scenario: &Scenario, faults: &RandomFaults) -> Option<(RunKind, Settlement)> {
     let mut checked = scenario.clone();
     let is_checked = |it: &Assertion| faults.is_none() || is_checked_under_faults(scenario, it);
     checked.environment.expect.retain(|it| it.is_enabled() && is_checked(it));
@@ -345,7 +357,12 @@ fn settlement(scenario: &Scenario, faults: &RandomFaults) -> Option<Settlement> 
     if has_metric || has_late_faults || Policy::of(scenario).has_processes {
         return None;
     }
-    Settlement::of(&checked).filter(|it| end_of_random_inputs(scenario) <= it.end_of_work)
+    if let Some(end) = end_before_costly_repair(scenario) {
+        return Some((RunKind::Shortened, Settlement { end, end_of_work: end }));
+    }
+    let settlement = Settlement::of(&checked)?;
+    (end_of_random_inputs(scenario) <= settlement.end_of_work)
+        .then_some((RunKind::Settled, settlement))
 }
 
 /// Returns the latest time of a request or a fault whose time depends on the seed.

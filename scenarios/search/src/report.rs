@@ -24,12 +24,15 @@ pub struct SearchReport {
     pub runs: u64,
     /// Number of runs without random faults.
     pub fault_free_runs: u64,
-    /// Number of runs that ended once the scenario had settled.
+    /// Number of runs that ended once the scenario had settled, or before the late end of a fault.
     pub settled_runs: u64,
     /// Number of runs with longer deadlines or none, such as random walks.
     pub relaxed_runs: u64,
     /// Number of those runs that ended before an assertion was decided.
     pub undecided_relaxed_runs: u64,
+    /// Number of runs with the fault that the scenario's `fault_model` names.
+    #[serde(default)]
+    pub stated_fault_runs: u64,
     /// Number of runs with at least one failure.
     pub failed_runs: u64,
     /// Number of runs that had no failure, but did not decide some assertion.
@@ -150,6 +153,7 @@ impl SearchReport {
         self.runs += 1;
         self.fault_free_runs += u64::from(!trial.has_random_faults);
         self.settled_runs += u64::from(trial.is_settled);
+        self.stated_fault_runs += u64::from(trial.has_stated_fault);
         self.add_decided(trial.decided);
         self.relaxed_runs += u64::from(trial.is_relaxed);
         let is_undecided = trial.doubts.iter().any(|it| it.kind == DoubtKind::Undecided);
@@ -226,6 +230,7 @@ impl SearchReport {
                 (&mut self.runs, other.runs),
                 (&mut self.fault_free_runs, other.fault_free_runs),
                 (&mut self.settled_runs, other.settled_runs),
+                (&mut self.stated_fault_runs, other.stated_fault_runs),
                 (&mut self.relaxed_runs, other.relaxed_runs),
                 (&mut self.undecided_relaxed_runs, other.undecided_relaxed_runs),
                 (&mut self.inconclusive_runs, other.inconclusive_runs),

@@ -10,8 +10,10 @@ use serde::{Deserialize, Serialize};
 
 use super::plan::{UntriedFamily, seed_of};
 use super::report::FEW_RUNS;
+use super::runner::RunKind;
 use super::{
     Failure, FailureGroup, FailureKind, Goal, KnownFailure, KnownStatus, SearchPlan, SearchReport,
+    StatedFault,
 };
 
 /// Everything that a front end shows about the search of one scenario.
@@ -32,8 +34,19 @@ pub struct SearchResult {
     pub untried_families: Vec<UntriedFamily>,
     /// The assertions that only the runs without random faults check.
     pub fault_free_assertions: Vec<String>,
-    /// The time at which the scenario has settled, if most runs end then.
+    /// The time at which most runs end, if that is early.
     pub settled_at: Option<SimDuration>,
+    /// Whether that time precedes the late end of a fault. Otherwise, the scenario has settled then.
+    #[serde(default)]
+    pub ends_before_repair: bool,
+    /// The fault that some run must have, because the scenario's `fault_model` names it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[doc(hidden)]
+    pub stated_fault: Option<StatedFault>,
+    /// Whether this is the result of one of several shards.
+    #[serde(default)]
+    #[doc(hidden)]
+    pub is_shard: bool,
     /// Whether the search continues after a failure.
     pub keeps_going: bool,
     /// The properties that the scenario expects to be violated.
@@ -193,6 +206,9 @@ pub enum InconclusiveReason {
     /// Too few of the runs without random faults decided this assertion, which only they check.
     #[display("the runs without random faults did not decide `{_0}`")]
     UndecidedWithoutFaults(String),
+    /// No run had this fault, which the scenario's `fault_model` allows.
+    #[display("{_0}")]
+    UntriedFaultModel(StatedFault),
     /// No run reached this goal.
     #[display("no run {} `{}`", _0.verb(), _0.assertion)]
     UnreachedGoal(Goal),
@@ -222,6 +238,9 @@ impl SearchResult {
             untried_families: plan.untried_families(),
             fault_free_assertions: fault_free.map(|it| it.text.clone()).collect(),
             settled_at: plan.settled.as_ref().map(|it| it.stop.at),
+            ends_before_repair: plan.settled.is_some() && plan.early_kind == RunKind::Shortened,
+            stated_fault: plan.stated_fault.clone(),
+            is_shard: plan.seeds.shard.count > 1,
             keeps_going: plan.keeps_going,
             expected_violations: scenario.expect_violation.clone(),
             max_inconclusive: plan.max_inconclusive,
@@ -233,6 +252,7 @@ impl SearchResult {
     /// Adds the result of another shard of the same search. The caller sets [`SearchResult::gap`],
     /// because only it knows which shards exist.
     pub fn merge(&mut self, other: &SearchResult) {
+        self.is_shard = false;
         self.report.merge(&other.report);
         self.divergence = self.divergence.take().or_else(|| other.divergence.clone());
         self.minimized.extend_from_slice(&other.minimized);
@@ -296,6 +316,12 @@ impl SearchResult {
             InconclusiveReason::RarelyExercised(assertion.to_owned())
         } else if let Some(assertion) = self.undecided_without_faults() {
             InconclusiveReason::UndecidedWithoutFaults(assertion.to_owned())
+        } else if let Some(fault) = &self.stated_fault
+            && report.stated_fault_runs == 0
+            && report.runs >= FEW_RUNS
+            && !self.is_shard
+        {
+            InconclusiveReason::UntriedFaultModel(fault.clone())
         } else {
             InconclusiveReason::UnreachedGoal(report.unreached_goals.first()?.clone())
         })

@@ -1,13 +1,80 @@
-//! Compares a failure with the `fault_model` that its scenario states.
+//! Compares a search and its failures with the `fault_model` that its scenario states.
 
 use std::collections::BTreeSet;
 
-use format::{DiskAfterCrash, FaultFamily, FaultKind, Scenario};
+use format::{ChaosSettings, DiskAfterCrash, FaultFamily, FaultKind, Scenario};
 use kernel::protocol_spec::FaultModel;
 use run::{FaultClass, Run};
+use serde::{Deserialize, Serialize};
 
 use crate::steps::run_without_explanations;
-use crate::{Failure, Search};
+use crate::{Chaos, Failure, Search};
+
+/// The fault that a stated `fault_model` allows, and that some run of a search must therefore have.
+#[derive(Clone, Debug, derive_more::Display, PartialEq, Eq, Serialize, Deserialize)]
+#[display("no run had {fault}, which `fault_model: {model}` allows; {remedy}")]
+pub struct StatedFault {
+    /// The name of the model.
+    pub model: String,
+    /// The fault, such as `a crash`.
+    pub fault: String,
+    /// The change that lets the search inject it, or excludes it.
+    pub remedy: String,
+}
+
+impl StatedFault {
+    /// Returns the fault, unless the scenario states no model, or it or the `settings` exclude that
+    /// fault.
+    pub(crate) fn new(
+        scenario: &Scenario,
+        settings: &ChaosSettings,
+        chaos: &Chaos,
+    ) -> Option<StatedFault> {
+        let stated = scenario.stated_fault_model?;
+        let (family, fault) = match stated.model {
+            FaultModel::CrashStop => (FaultFamily::Crashes, "a crash"),
+            FaultModel::CrashRecovery => (FaultFamily::Restarts, "a restart"),
+            FaultModel::Byzantine => (FaultFamily::Byzantine, "a Byzantine node"),
+        };
+        // A node that restarts is correct.
+        let needs_faulty_node = family != FaultFamily::Restarts;
+        let has_no_faulty_node = settings.max_faulty.or(stated.max_faulty) == Some(0);
+        if !settings.families.contains(&family) || needs_faulty_node && has_no_faulty_node {
+            return None;
+        }
+        let model = format!("{:?}", stated.model);
+        let remedy = if needs_faulty_node && chaos.budget.max_faulty == 0 {
+            format!(
+                "the protocol tolerates no faulty node here, so state their number, as in \
+                 `fault_model: {model}(faulty: 1)`, or 0 for none"
+            )
+        } else {
+            format!("add one to `faults`, or exclude them with `chaos: (except: [{family:?}])`")
+        };
+        Some(StatedFault { model, fault: fault.to_owned(), remedy })
+    }
+}
+
+/// Returns whether a run has had the fault that its scenario's `fault_model` names.
+pub(crate) fn has_stated_fault(scenario: &Scenario, run: &Run) -> bool {
+    let Some(stated) = scenario.stated_fault_model else { return false };
+    let fired = run.faults.iter().filter(|report| report.has_fired());
+    let mut kinds =
+        fired.filter_map(|report| Some(&scenario.faults.get(report.number.index())?.kind));
+    let has_restart = run.metrics.counters.recoveries > 0;
+    match stated.model {
+        FaultModel::CrashStop => {
+            has_restart
+                || !run.crashed.is_empty()
+                || kinds
+                    .any(|kind| matches!(kind, FaultKind::Crash { .. } | FaultKind::Kill { .. }))
+        }
+        FaultModel::CrashRecovery => {
+            has_restart || kinds.any(|kind| matches!(kind, FaultKind::Kill { .. }))
+        }
+        FaultModel::Byzantine => kinds.any(|kind| matches!(kind, FaultKind::Byzantine { .. })),
+    }
+}
 
 /// A failure of a node that some fault models exclude.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

@@ -6,7 +6,7 @@ use engine::sim::StopReason;
 use format::{Assertion, AssertionClass, Scenario};
 use kernel::time::{SimDuration, SimTime};
 use run::report::NoteCounts;
-use run::{AssertionResult, AssertionStatus, Run, RunOptions, format_instant};
+use run::{AssertionResult, AssertionStatus, Objection, Run, RunOptions, format_instant};
 use serde::{Deserialize, Serialize};
 
 use super::coverage::Reached;
@@ -14,7 +14,8 @@ use super::failure::{Failure, FailureKind};
 use super::fault_class::classify;
 use super::long_timeouts::{added_wait, is_due_to_long_timeouts};
 use super::policy::Policy;
-use super::runner::{Checks, Search};
+use super::runner::{Checks, RunKind, Search};
+use super::stated_model::has_stated_fault;
 use super::steps::{run_without_explanations, with_listed_steps};
 
 /// The result of one run of a search.
@@ -30,12 +31,14 @@ pub struct Trial {
     pub duration: SimDuration,
     /// Whether the run had longer deadlines or none. It can fail, but is never inconclusive.
     pub is_relaxed: bool,
-    /// Whether the run ended once its scenario had settled.
+    /// Whether the run ended once its scenario had settled, or before the late end of a fault.
     pub is_settled: bool,
     /// Whether the search added faults to the run.
     pub has_random_faults: bool,
     /// Whether one of those faults crashed a node.
     pub has_random_crash: bool,
+    /// Whether the run had the fault that the scenario's `fault_model` names, from any source.
+    pub has_stated_fault: bool,
     /// For each enabled assertion, whether it held or was violated.
     pub decided: Vec<bool>,
     /// The failures of the run.
@@ -95,9 +98,15 @@ impl Trial {
         scenario: &Scenario,
         run: &Run,
         options: &RunOptions,
+        kind: RunKind,
         checks: Checks,
     ) -> Trial {
+        let ends_early = matches!(kind, RunKind::Settled | RunKind::Shortened);
         let mut notes = run.notes(scenario);
+        if ends_early {
+            // The search has chosen that end, and the other runs go beyond it.
+            notes.retain(|note| !note.is_cut_off());
+        }
         if let Some(chaos) = search.chaos {
             notes.retain(|it| !chaos.makes_routine(it));
         }
@@ -121,7 +130,9 @@ impl Trial {
             decided: enabled.zip(&run.assertions).map(is_decided).collect(),
             is_cut_short: run.stop_reason.is_cut_short(),
             duration: SimDuration::from_nanos(run.metrics.virtual_time_ns),
-            is_relaxed: checks != Checks::All,
+            is_relaxed: checks != Checks::All || kind == RunKind::Shortened,
+            is_settled: ends_early,
+            has_stated_fault: has_stated_fault(scenario, run),
             failures: Failure::from_results(run, results.iter().copied()),
             events_to_failure: violations.map(|it| it.event).min().unwrap_or(run.metrics.events),
             reached_goals: goals.map(|it| it.text.clone()).collect(),
@@ -191,6 +202,9 @@ impl Trial {
                 self.is_suspect = true;
             }
         }
+        if let Some(objection @ Objection::UnreachedInput) = run.objection {
+            self.doubt("scenario", DoubtKind::Undecided, || objection.to_string());
+        }
         if let Some(message) = run.hosting_error() {
             self.inconclusive = Some(message.to_owned());
             if Policy::of(scenario).tolerates_errors {
@@ -218,6 +232,12 @@ pub(super) fn is_goal(result: &AssertionResult) -> bool {
 
 fn describe_end(run: &Run) -> String {
     match run.stop_reason {
+        StopReason::Events if run.faults.iter().any(|fault| fault.unreached_change.is_some()) => {
+            format!(
+                "the run was stopped after {} events, before its faults had ended",
+                run.metrics.events
+            )
+        }
         StopReason::Events => {
             format!("the run did not settle and was stopped after {} events", run.metrics.events)
         }

@@ -286,7 +286,8 @@ fn budgets_stop_nonterminating_run() {
         (outcome.stop_reason, outcome.events, outcome.end_time.as_nanos())
     };
     let all = Limits {
-        awaits_workload: false,
+        awaits_inputs: false,
+        event_budget: u64::MAX,
         max_time: SimDuration::from_millis(9),
         stop_when_idle: true,
         max_events: 1_000_000,

@@ -177,6 +177,7 @@ impl Case<'_> {
                 outputs: None,
             }],
             metrics: Vec::new(),
+            awaited_latency: None,
             gauges: false,
             samples: false,
             memory: false,

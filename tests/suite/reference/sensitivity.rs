@@ -141,6 +141,7 @@ fn measure(case: &Case<'_>, history: &[RecordedObservation]) -> Vec<MeasuredValu
     let monitors = MonitorConfig {
         properties: Vec::new(),
         metrics: entry.metrics.iter().map(|it| it.name).collect(),
+        awaited_latency: None,
         gauges: false,
         samples: false,
         memory: false,

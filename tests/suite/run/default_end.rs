@@ -7,7 +7,7 @@ use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use run::report::Note;
 use run::testing::parse;
-use run::{Run, planned_stop};
+use run::{Run, Verdict, planned_stop};
 
 use crate::golden::run_unexplained;
 
@@ -97,17 +97,18 @@ fn the_default_end_covers_a_finite_workload() {
 }
 
 #[test]
-fn only_the_start_of_a_timed_fault_extends_a_run() {
+fn a_late_start_or_end_of_a_finite_fault_extends_a_run() {
     for (fault, seconds) in [
-        ("Crash(node: 0, at: 59s)", 60),
-        ("Crash(node: 0, at: 100s)", 160),
-        ("Crash(node: 0, at: 1s, for: 1h)", 60),
+        ("Crash(node: 0, at: 30s)", 60),
+        ("Crash(node: 0, at: 31s)", 91),
+        ("Crash(node: 0, at: 1s, for: 29s)", 60),
+        ("Crash(node: 0, at: 1s, for: 1h)", 3_661),
         ("Crash(node: 0, when: AfterSends(1000000), for: 1h)", 60),
         ("Pause(node: 0, at: 1s, for: 1s, every: 10s)", 60),
         ("Pause(node: 0, at: 70s, for: 1s, every: 10s)", 130),
-        ("Pause(node: 0, at: 1s, for: 1s, every: 10s, count: 9)", 141),
-        ("Pause(node: 0, at: 1s, for: 1s, every: 10s, until: 91s)", 141),
-        ("Upgrade(node: [0, 1], at: 50s, drain: 0s, for: 20s)", 150),
+        ("Pause(node: 0, at: 1s, for: 1s, every: 10s, count: 9)", 142),
+        ("Pause(node: 0, at: 1s, for: 1s, every: 10s, until: 91s)", 142),
+        ("Upgrade(node: [0, 1], at: 50s, drain: 0s, for: 20s)", 170),
         ("Churn(node: 2, session_length: 5s, downtime: 1s)", 60),
     ] {
         let fields = format!(
@@ -127,4 +128,62 @@ fn endless_churn_lasts_as_long_as_a_random_workload() {
     ));
     assert_eq!(requests(&run), 600);
     assert_eq!(run.metrics.counters.recoveries, run.metrics.virtual_time_ns / (10 * SECOND));
+}
+
+const DETECTOR: &str = r#"name: "a", trace: Off, nodes: 3, protocol: HeartbeatDetector"#;
+
+#[test]
+fn a_periodic_protocol_with_nothing_open_does_not_continue() {
+    let run = run_unexplained(&scenario(DETECTOR));
+    assert_eq!((run.metrics.virtual_time_ns, run.continuation), (MINUTE, None));
+}
+
+#[test]
+fn a_run_that_cannot_reach_the_end_of_a_fault_stops_early_and_names_it() {
+    let scenario = scenario(&format!("{DETECTOR}, faults: [Crash(node: 0, at: 1s, for: 1000h)]"));
+    let run = run_unexplained(&scenario);
+    assert_eq!(run.verdict, Verdict::Inconclusive);
+    assert!(run.metrics.events < scenario.stop.events / 20, "{}", run.metrics.events);
+    let notes = run.notes(&scenario);
+    let is_named =
+        |note: &Note| matches!(note, Note::UnreachableFault { fault, .. } if fault == "faults[0]");
+    assert!(notes.iter().any(is_named), "{notes:?}");
+    assert!(!notes.iter().any(|note| matches!(note, Note::EventLimit { .. })), "{notes:?}");
+}
+
+#[test]
+fn a_limit_before_the_last_input_is_inconclusive() {
+    for seed in 0..40 {
+        let rng = &mut ChaCha8Rng::seed_from_u64(seed);
+        let fields = format!("{SYSTEM}, {}", random_workload(rng));
+        let whole = run_unexplained(&scenario(&fields));
+        let events = rng.random_range(1..=whole.metrics.events);
+        let limited = run_unexplained(&scenario(&format!("{fields}, stop: (events: {events})")));
+        if requests(&limited) < requests(&whole) {
+            assert_eq!(limited.verdict, Verdict::Inconclusive, "{fields}: {events}");
+        }
+    }
+}
+
+#[test]
+fn a_stated_end_names_the_faults_and_operations_that_it_cuts_off() {
+    for seed in 0..30 {
+        let rng = &mut ChaCha8Rng::seed_from_u64(seed);
+        let calls = rng.random_range(1..9);
+        let repair = rng.random_range(2..20);
+        let fields = format!(
+            r#"name: "a", nodes: 2, protocol: RetryRpc(timeout: 100ms, retries: 1000),
+            workload: [(at: 1s, every: 1ms, count: {calls}, node: 1, do: Call(Add(1)))],
+            faults: [Crash(node: 0, at: 0s, for: {repair}s)], stop: (at: 10500ms)"#
+        );
+        let scenario = scenario(&fields);
+        let notes = run_unexplained(&scenario).notes(&scenario);
+        let cut_off = Vec::from_iter(notes.iter().filter_map(|note| match note {
+            Note::CutOffFault { end_ns, .. } => Some(*end_ns),
+            Note::CutOffOperations { operations, .. } => Some(*operations),
+            _ => None,
+        }));
+        let expected = if repair > 10 { vec![repair * SECOND, calls] } else { Vec::new() };
+        assert_eq!(cut_off, expected, "{fields}");
+    }
 }

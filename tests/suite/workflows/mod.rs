@@ -10,6 +10,7 @@ mod costs_are_the_protocols;
 mod idle_is_final;
 pub mod inputs;
 mod links_do_not_matter;
+mod padding_changes_no_rate;
 mod passes_are_checked;
 mod points_are_runs;
 #[path = "../../../cli/tests/cli/prerequisites.rs"]
@@ -22,8 +23,10 @@ mod runs_replay;
 mod saved_failures_are_tests;
 mod searches_respect_the_file;
 mod searches_stop;
+mod searches_try_the_model;
 mod settled_runs_are_complete;
 mod templates_show_their_growth;
+mod time_hides_no_bug;
 mod tutorials_pass;
 mod udp_agrees;
 mod upgrades_are_restarts;

@@ -237,12 +237,12 @@ impl Deployment<'_> {
             store.save_run(&RunRecord { epoch: clock.epoch(), alignment, number_offset })?;
         }
         let event_loop = bound
-            .into_event_loop(runner.as_mut(), clock)
+            .into_event_loop(&mut runner, clock)
             .with_store(store)
             .with_recording(recording)
             .reporting_stalls();
         let loop_outcome = event_loop.run(&boot_states, listener)?;
-        let outcome = finish(runner.as_mut(), (loop_outcome.stop_reason, loop_outcome.idle_since));
+        let outcome = finish(&mut runner, (loop_outcome.stop_reason, loop_outcome.idle_since));
         let panicked = loop_outcome.panic.as_ref().map(|cause| {
             let at = Moment { at: outcome.end_time, event: outcome.events.saturating_sub(1) };
             ProtocolPanic::from_payload(cause.as_ref(), at)

@@ -159,21 +159,6 @@ impl Server {
         if let Some(TestFailure { message, location }) = self.serve_actions(session) {
             resume_unwind(Box::new(ForeignPanic { message, location }));
         }
-        // An interruption also ends the recording's own run, which reports it.
-        let _ = self.await_responses(session);
-        session.allow_early_end();
-    }
-
-    /// Runs until the properties have seen the responses to the last requests, or to `stop.at`.
-    fn await_responses(&mut self, session: &mut Session) -> Result<(), ScriptError> {
-        let limit = SimTime::ZERO.after(session.scenario().stop.at);
-        session.finish_timetable()?;
-        self.collect_outputs(session);
-        while session.now() < limit && self.requests.is_waiting(session) {
-            session.step(limit)?;
-            self.collect_outputs(session);
-        }
-        Ok(())
     }
 
     /// Saves the recording so far as a run directory that `explore` can read.
@@ -329,12 +314,6 @@ struct OutstandingRequest {
 }
 
 impl RequestTracker {
-    /// Returns whether a node that is up has a request without a response.
-    fn is_waiting(&self, session: &Session) -> bool {
-        let issued = self.issued.iter().map(|it| it.node);
-        issued.chain(self.outstanding.iter().map(|it| it.node)).any(|it| session.is_up(it))
-    }
-
     /// Records a request of the client, and returns its number.
     fn issue(&mut self, node: NodeId, at: SimTime, encoding: Vec<u8>) -> usize {
         let number = self.next_number;

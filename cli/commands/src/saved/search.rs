@@ -55,6 +55,9 @@ pub struct ScenarioResult {
     pub verdict: Exit,
     /// The sentence that follows the verdict in the report.
     pub reason: String,
+    /// The fault families that a search that passed has not tried.
+    #[serde(default)]
+    pub not_tried: Vec<String>,
     /// The distinct failures of `search`, the most frequent first.
     pub failures: Vec<FoundFailure>,
     #[serde(flatten)]
@@ -143,6 +146,7 @@ impl ScenarioResult {
             Some(message) if search.report.failed_runs == 0 => (self.error_exit, message.clone()),
             _ => (self.error_exit.worst(Verdict::from(search.verdict()).into()), search.reason()),
         };
+        self.not_tried = search.not_tried();
         self.failures = Vec::from_iter(search.failures().into_iter().map(|group| FoundFailure {
             location: self.locations.get(&group.failure.property).cloned(),
             runs: group.occurrences.runs,
@@ -188,7 +192,7 @@ impl ScenarioResult {
         }
         let others = others.into_iter().map(|message| Annotation { location: None, message });
         TestCase {
-            warnings: self.search.note_lines().collect(),
+            warnings: self.search.note_lines().chain(self.search.not_tried_line()).collect(),
             name: self.search.name.clone(),
             file: self.file.clone(),
             exit: self.verdict,

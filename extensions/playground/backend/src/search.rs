@@ -22,9 +22,10 @@ impl Backend<'_> {
         plan.shrink_runs_max = Some(SHRINK_RUNS_MAX);
         let result = search(&plan, &Page { send: self.send, runs: plan.seeds.count() });
         let failures = result.failures();
+        let reason = Vec::from_iter([result.reason()].into_iter().chain(result.not_tried_line()));
         Ok(json!({
             "verdict": Verdict::from(result.verdict()).as_str(),
-            "reason": result.reason(),
+            "reason": reason.join("; "),
             "failures": Vec::from_iter(failures.iter().map(|it| &it.failure)),
             "details": result.inconclusive_run().and_then(|(_, details)| details),
             "findings": result.findings(&PlainText) + &result.notes(&PlainText),

@@ -4,10 +4,9 @@ use crate::ProducerId;
 use alloc::collections::BTreeMap;
 use base::seen::SeenSet;
 use kernel::property::{
-    CheckResult, FailurePattern, Measurement, Metric, Moment, Observation, Property, RunEnd,
-    Violation,
+    CheckResult, FailurePattern, Metric, Moment, Observation, Property, RunEnd, Violation,
 };
-use kernel::property::{Column, Operations, Sample};
+use kernel::property::{Column, Operations, Rate, Sample};
 use kernel::time::SimTime;
 
 use crate::MessageId;
@@ -25,6 +24,7 @@ pub struct AcceptanceMetrics {
     retention_times: Operations<()>,
     confirmed: SeenSet<ProducerId>,
     accepted: u64,
+    rate: Rate,
 }
 
 impl AcceptanceMetrics {
@@ -36,7 +36,7 @@ impl AcceptanceMetrics {
         )
         .of_results()
         .with_operation("message"),
-        Metric::per_second("accepted_per_second", "confirmed messages per second of virtual time"),
+        Metric::per_second("accepted_per_second", "confirmed messages per second"),
         Metric::durations(
             "retention_time",
             "time from publishing a record until retention deletes it",
@@ -58,13 +58,20 @@ impl Property<Messaging> for AcceptanceMetrics {
             Observation::Indicated(node, &MessageEvent::Published(id)) => {
                 self.stored.entry(id).or_insert(moment.at);
                 self.unconfirmed.start(id, node, moment.at);
+                self.rate.request(moment.at);
             }
             Observation::Indicated(_, MessageEvent::Rejected(id)) => {
                 self.stored.remove(id);
-                self.unconfirmed.end(id, moment, [Sample::Failed]);
+                if self.unconfirmed.end(id, moment, [Sample::Failed]) {
+                    self.rate.end_operation(moment.at);
+                }
             }
             Observation::Indicated(_, MessageEvent::Accepted(id)) => {
-                self.accepted += u64::from(self.confirmed.insert_from(id.producer, id.seq));
+                if self.confirmed.insert_from(id.producer, id.seq) {
+                    self.accepted += 1;
+                    self.rate.count(moment.at);
+                    self.rate.end_operation(moment.at);
+                }
                 self.unconfirmed.end(id, moment, [Sample::Elapsed]);
             }
             Observation::Indicated(_, MessageEvent::Removed { id, reason, .. }) => {
@@ -87,7 +94,13 @@ impl Property<Messaging> for AcceptanceMetrics {
             [],
             end,
         ));
-        measurements.extend(Measurement::per_second("accepted_per_second", self.accepted, end));
+        let is_open = self.unconfirmed.open_count() > 0;
+        measurements.extend(self.rate.per_second(
+            "accepted_per_second",
+            self.accepted,
+            is_open,
+            end,
+        ));
         CheckResult::Measured(measurements)
     }
 }

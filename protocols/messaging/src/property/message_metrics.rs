@@ -6,7 +6,7 @@ use alloc::collections::BTreeMap;
 use kernel::property::{
     CheckResult, Measurement, Metric, Moment, Observation, Property, RunEnd, Violation,
 };
-use kernel::property::{Column, Operations, Sample};
+use kernel::property::{Column, Operations, Rate, Sample};
 
 use super::effects::ReportedEffects;
 use crate::MessageId;
@@ -25,6 +25,7 @@ pub struct MessageMetrics {
     compacted: BTreeMap<MessageId, Moment>,
     effects: u64,
     processed: u64,
+    rate: Rate,
 }
 
 impl MessageMetrics {
@@ -40,7 +41,7 @@ impl MessageMetrics {
             "effects",
             "number of times that messages were processed, including replays and duplicates",
         ),
-        Metric::per_second("processed_per_second", "processed messages per second of virtual time"),
+        Metric::per_second("processed_per_second", "processed messages per second"),
         Metric::number(
             "deliveries_per_message",
             "mean number of attempts per processed or dead-lettered message",
@@ -52,6 +53,15 @@ impl MessageMetrics {
         )
         .of_results(),
     ];
+
+    /// Ends the operation of a message. Returns whether it was open.
+    fn end(&mut self, id: &MessageId, moment: Moment, samples: [Sample; 3]) -> bool {
+        let was_open = self.published.end(id, moment, samples);
+        if was_open {
+            self.rate.end_operation(moment.at);
+        }
+        was_open
+    }
 }
 
 impl Property<Messaging> for MessageMetrics {
@@ -65,10 +75,11 @@ impl Property<Messaging> for MessageMetrics {
         match observation {
             Observation::Indicated(node, _) if self.failures.is_byzantine(*node) => (),
             Observation::Indicated(_, MessageEvent::Published(id)) => {
-                self.published.start(*id, None, moment.at)
+                self.published.start(*id, None, moment.at);
+                self.rate.request(moment.at);
             }
             Observation::Indicated(_, MessageEvent::Rejected(id)) => {
-                self.published.end(id, moment, [Sample::Failed, Sample::None, Sample::None]);
+                self.end(id, moment, [Sample::Failed, Sample::None, Sample::None]);
             }
             Observation::Indicated(_, MessageEvent::Routed { id, queues }) => {
                 if let Some(published) = self.published.cancel(id) {
@@ -87,13 +98,16 @@ impl Property<Messaging> for MessageMetrics {
                 };
                 // Only the first processing ends the operation. Later ones are duplicates or
                 // replays.
-                let is_first = self.published.end(
+                let is_first = self.end(
                     id,
                     moment,
                     [Sample::Elapsed, Sample::of(attempts), Sample::of(false)],
                 );
                 self.compacted.remove(id);
-                self.processed += u64::from(is_first);
+                if is_first {
+                    self.processed += 1;
+                    self.rate.count(moment.at);
+                }
                 self.effects += u64::from(self.reported.insert(*node, event));
             }
             Observation::Indicated(_, MessageEvent::Removed { id, reason, failures }) => {
@@ -109,7 +123,7 @@ impl Property<Messaging> for MessageMetrics {
                     }
                     _ => [Sample::Failed, Sample::None, Sample::None],
                 };
-                self.published.end(id, moment, samples);
+                self.end(id, moment, samples);
             }
             _ => (),
         }
@@ -128,7 +142,13 @@ impl Property<Messaging> for MessageMetrics {
         }
         let mut measurements = published.measure(columns, [], end);
         measurements.push(Measurement::count("effects", self.effects));
-        measurements.extend(Measurement::per_second("processed_per_second", self.processed, end));
+        let is_open = published.open_count() > 0;
+        measurements.extend(self.rate.per_second(
+            "processed_per_second",
+            self.processed,
+            is_open,
+            end,
+        ));
         CheckResult::Measured(measurements)
     }
 }

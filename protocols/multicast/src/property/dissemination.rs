@@ -9,7 +9,7 @@ use kernel::property::{
     CheckResult, MeasuredValue, Measurement, Metric, Moment, Observation, Property, RunEnd,
     Violation, Windowing,
 };
-use kernel::property::{Column, Operations, Sample};
+use kernel::property::{Column, Operations, Rate, Sample};
 use kernel::time::{SimDuration, SimTime};
 
 use super::message_table::MessageTable;
@@ -41,6 +41,7 @@ pub struct Dissemination<P> {
     /// multicast.
     expected: u64,
     delivered: u64,
+    throughput: Rate,
 }
 
 impl<P: Payload> Dissemination<P> {
@@ -71,10 +72,7 @@ impl<P: Payload> Dissemination<P> {
              protocol has no rounds",
         )
         .with_windowing(Windowing::WholeRun),
-        Metric::per_second(
-            "throughput",
-            "expected deliveries that happened, per second of virtual time",
-        ),
+        Metric::per_second("throughput", "expected deliveries that happened, per second"),
     ];
 
     /// Creates an observer for a group of `nodes` processes. `period` is the duration of a round,
@@ -89,6 +87,7 @@ impl<P: Payload> Dissemination<P> {
             windows: Operations::default(),
             expected: 0,
             delivered: 0,
+            throughput: Rate::default(),
         }
     }
 
@@ -108,6 +107,7 @@ impl<P: Payload, G: Guarantee> Property<MulticastPort<P, G>> for Dissemination<P
         self.windows.observe(moment, observation);
         if let Observation::Requested(..) = observation {
             self.first_multicast.get_or_insert(moment.at);
+            self.throughput.request(moment.at);
             self.expected += self.table.correct().count() as u64;
         }
         if let Some((record, times)) = self.table.observe(moment, observation)
@@ -115,6 +115,8 @@ impl<P: Payload, G: Guarantee> Property<MulticastPort<P, G>> for Dissemination<P
         {
             self.last_delivery = Some(moment.at);
             self.delivered += 1;
+            self.throughput.count(moment.at);
+            self.throughput.end_operation(moment.at);
         }
         Ok(())
     }
@@ -137,7 +139,8 @@ impl<P: Payload, G: Guarantee> Property<MulticastPort<P, G>> for Dissemination<P
         if delivered == 0 && missing.is_empty() {
             return CheckResult::Measured(Vec::new());
         }
-        let mut measurements = vec![Measurement::count("atomicity", u64::from(missing.is_empty()))];
+        let is_open = !missing.is_empty();
+        let mut measurements = vec![Measurement::count("atomicity", u64::from(!is_open))];
         let undelivered = self.expected.saturating_sub(self.delivered);
         measurements.extend(Measurement::ratio("delivery_ratio", self.delivered, self.expected));
         measurements.extend(Measurement::ratio("residue", undelivered, self.expected));
@@ -148,7 +151,7 @@ impl<P: Payload, G: Guarantee> Property<MulticastPort<P, G>> for Dissemination<P
         let windows = deliveries.measure(columns, missing, end).into_iter();
         measurements.extend(windows.filter(|it| matches!(it.value, MeasuredValue::Windows(_))));
         measurements.extend(self.rounds());
-        measurements.extend(Measurement::per_second("throughput", delivered, end));
+        measurements.extend(self.throughput.per_second("throughput", delivered, is_open, end));
         CheckResult::Measured(measurements)
     }
 }

@@ -1,6 +1,7 @@
 //! The names and descriptions of metrics.
 
 mod builtin;
+mod open_operations;
 mod started_operations;
 mod value;
 
@@ -11,6 +12,8 @@ pub use builtin::{
     LINK_OVERHEAD, MESSAGES_PER_REQUEST, MESSAGES_PER_SECOND, SPLIT_METRICS, TrafficSplit,
     WORKLOAD_SENDS, WorkloadShare,
 };
+pub use open_operations::OPEN_OPERATIONS;
+pub(crate) use open_operations::{OpenRequests, OpenResults};
 pub(crate) use started_operations::StartedOperations;
 pub use started_operations::{IGNORED_REQUESTS, STARTED_OPERATIONS};
 pub use value::MetricValue;

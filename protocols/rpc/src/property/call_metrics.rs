@@ -3,7 +3,7 @@
 use kernel::property::{
     CheckResult, Measurement, Metric, Moment, Observation, Property, RunEnd, Violation,
 };
-use kernel::property::{Column, Operations, Sample};
+use kernel::property::{Column, Operations, Rate, Sample};
 
 use super::observer::{Observer, Occurrence, RpcObservation};
 use crate::IdempotencyKey;
@@ -20,6 +20,7 @@ pub struct CallMetrics {
     calls: Operations<IdempotencyKey, 3>,
     begun: u64,
     succeeded: u64,
+    throughput: Rate,
 }
 
 impl CallMetrics {
@@ -35,7 +36,7 @@ impl CallMetrics {
         Metric::fraction("success_ratio", "fraction of the completed calls that succeeded")
             .of_results()
             .with_breakdown(&super::CallCounts::FAILURES),
-        Metric::per_second("throughput", "successful calls per second of virtual time"),
+        Metric::per_second("throughput", "successful calls per second"),
     ];
 }
 
@@ -49,6 +50,7 @@ impl<S: Service> Property<Rpc<S>> for CallMetrics {
         match self.observer.observe(moment, observation) {
             Some(RpcObservation::Begun { key, .. }) if self.calls.start_of(&key).is_none() => {
                 self.begun += 1;
+                self.throughput.request(moment.at);
                 self.calls.start(key, key.client, moment.at);
                 self.calls.record(
                     moment.at,
@@ -59,7 +61,13 @@ impl<S: Service> Property<Rpc<S>> for CallMetrics {
             Some(RpcObservation::Ended { key, outcome, attempts, .. }) => {
                 let is_success = matches!(outcome, CallOutcome::Success(_));
                 let samples = [Sample::of(attempts), Sample::of(is_success), Sample::None];
-                self.succeeded += u64::from(self.calls.end(&key, moment, samples) && is_success);
+                if self.calls.end(&key, moment, samples) {
+                    self.throughput.end_operation(moment.at);
+                    if is_success {
+                        self.succeeded += 1;
+                        self.throughput.count(moment.at);
+                    }
+                }
             }
             Some(RpcObservation::Executed {
                 executed,
@@ -83,7 +91,8 @@ impl<S: Service> Property<Rpc<S>> for CallMetrics {
         ];
         let mut measurements = alloc::vec![Measurement::count("calls", self.begun)];
         measurements.extend(self.calls.measure(columns, [], end));
-        measurements.extend(Measurement::per_second("throughput", self.succeeded, end));
+        let is_open = self.calls.open_count() > 0;
+        measurements.extend(self.throughput.per_second("throughput", self.succeeded, is_open, end));
         CheckResult::Measured(measurements)
     }
 }
@@ -107,7 +116,9 @@ mod tests {
             |count| Measurement { name: "calls", value: MeasuredValue::Count(count), period: None };
         let values = |result| {
             let CheckResult::Measured(mut all) = result else { panic!() };
-            all.retain(|it| !matches!(it.value, MeasuredValue::Windows(_)));
+            all.retain(|it| {
+                !matches!(it.value, MeasuredValue::Windows(_) | MeasuredValue::Rate(_))
+            });
             all
         };
         assert_eq!(values(harness.finish()), [calls(0)]);

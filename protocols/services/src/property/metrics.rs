@@ -14,6 +14,7 @@ use rpc::executor::ServerStatus;
 use rpc::{CallEvent, ErrorCause, Executed, IdempotencyKey};
 
 use super::poll_delay::PollDelay;
+use super::workload_rate::GraphRate;
 use super::write_order::WriteOrder;
 use crate::{
     CacheAccess, CallSpan, CallStatus, Capacity, Indication, Operation, Reply, Request, ServerSpan,
@@ -25,7 +26,7 @@ pub const METRICS: &[Metric] = &[
     Metric::number("calls", "calls that finished"),
     Metric::number("attempts_per_call", "mean number of attempts per call"),
     Metric::fraction("success_ratio", "fraction of the finished calls that succeeded"),
-    Metric::per_second("throughput", "successful calls per second of virtual time"),
+    Metric::per_second("throughput", "successful calls per second"),
     Metric::durations("call_latency", "duration of the successful calls").with_operation("call"),
     Metric::durations(
         "first_message_latency",
@@ -186,6 +187,8 @@ pub struct Telemetry {
     capacity: (u64, SimTime),
     order: WriteOrder,
     poll_delay: PollDelay,
+    /// Only a throughput or a utilization uses it.
+    workload: GraphRate,
 }
 
 impl Telemetry {
@@ -205,6 +208,7 @@ impl Telemetry {
             capacity: (0, SimTime::ZERO),
             order: WriteOrder::default(),
             poll_delay: PollDelay::default(),
+            workload: GraphRate::default(),
         })
     }
 
@@ -217,7 +221,11 @@ impl Telemetry {
         let is_success = !matches!(span.status, CallStatus::Error(_));
         let sample = match self.metric {
             "calls" => return self.add(true, 0),
-            "throughput" => return self.add(is_success, 1),
+            "throughput" if is_success => {
+                self.workload.rate.count(now.at);
+                return self.add(true, 0);
+            }
+            "throughput" => return,
             "attempts_per_call" => Sample::of(span.attempts),
             "success_ratio" => Sample::of(is_success),
             "call_latency" if is_success => Sample::Duration(span.total),
@@ -256,13 +264,19 @@ impl Telemetry {
         self.operations.record(start, now, [sample]);
     }
 
-    fn on_usage(&mut self, usage: &Usage) {
-        match self.metric {
-            "utilization" => self.add(micros(usage.cores), 0),
-            "thread_utilization" => self.add(micros(usage.threads), 0),
-            "parallelism" => self.add(usage.cores.as_nanos(), usage.active.as_nanos()),
-            _ => (),
-        }
+    fn on_usage(&mut self, usage: &Usage, now: SimTime) {
+        let busy = match self.metric {
+            "utilization" => usage.cores,
+            "thread_utilization" => usage.threads,
+            "parallelism" => return self.add(usage.cores.as_nanos(), usage.active.as_nanos()),
+            _ => return,
+        };
+        self.add(micros(busy), 0);
+        self.workload.add_usage(now, busy);
+    }
+
+    fn is_utilization(&self) -> bool {
+        matches!(self.metric, "utilization" | "thread_utilization")
     }
 
     /// Tracks the writes of all nodes, because the primary may be outside the scope.
@@ -316,6 +330,7 @@ impl Telemetry {
         let removed = self.nodes.remove(&id).map_or(0, |old| self.units(&old));
         let added = node.as_ref().map_or(0, |node| self.units(node));
         self.capacity = (self.capacity.0 + added - removed, now);
+        self.workload.rate.set_units(now, self.capacity.0);
         self.nodes.extend(node.map(|node| (id, node)));
     }
 }
@@ -333,6 +348,9 @@ impl Property<ServiceGraph> for Telemetry {
     ) -> Result<(), Violation> {
         self.operations.observe(now, observation);
         self.poll_delay.delays.observe(now, observation);
+        if self.metric == "throughput" || self.is_utilization() {
+            self.workload.observe(now, observation);
+        }
         if let (Observation::Indicated(id, indication), "stale_ratio") = (observation, self.metric)
         {
             self.count_stale_reads(now, *id, indication);
@@ -373,7 +391,7 @@ impl Property<ServiceGraph> for Telemetry {
                         self.on_served(id, span, now);
                     }
                     Indication::Usage(usage) if node.cores > 0 && scope.includes_node(node) => {
-                        self.on_usage(usage);
+                        self.on_usage(usage, now.at);
                     }
                     Indication::Peak(peak) if scope.includes_node(node) => match self.metric {
                         "peak_queue" => self.numerator = self.numerator.max(peak.queue.into()),
@@ -417,15 +435,18 @@ impl Property<ServiceGraph> for Telemetry {
             }
             "poll_delay" => return CheckResult::Measured(self.poll_delay.measurements(name, end)),
             "replicas" => Some(Measurement::count(name, self.capacity.0)),
-            "throughput" => Measurement::per_second(name, self.numerator, end),
+            "throughput" => {
+                let measurements = self.workload.throughput(name, self.numerator, end);
+                return CheckResult::Measured(measurements.collect());
+            }
             _ => {
                 let denominator = self.denominator.saturating_add(self.available(end.at));
-                let is_periodic =
-                    matches!(self.metric, "utilization" | "thread_utilization" | "parallelism");
+                let is_periodic = self.is_utilization() || self.metric == "parallelism";
                 Measurement::ratio(name, self.numerator, denominator)
                     .map(|it| Measurement { period: is_periodic.then_some(Usage::INTERVAL), ..it })
             }
         };
-        CheckResult::Measured(measurement.into_iter().collect())
+        let in_workload = self.is_utilization().then(|| self.workload.utilization(name, end));
+        CheckResult::Measured(measurement.into_iter().chain(in_workload.flatten()).collect())
     }
 }

@@ -3,6 +3,7 @@
 mod metrics;
 mod poll_delay;
 mod session;
+mod workload_rate;
 mod write_order;
 
 use base::property_table::properties;

@@ -40,11 +40,14 @@ impl Scenario {
         self.with(environment)
     }
 
-    /// Returns this scenario with another `stop.at`.
+    /// Returns this scenario with a stated `stop.at`.
     #[must_use]
     pub fn ending_at(&self, at: SimDuration) -> Scenario {
         let mut scenario = self.clone();
         scenario.environment.stop.at = at;
+        if scenario.has_default_end() {
+            scenario.spans.stop_at = scenario.spans.protocol;
+        }
         scenario
     }
 

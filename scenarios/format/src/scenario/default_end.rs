@@ -1,11 +1,11 @@
-//! The end of a scenario that states no `stop.at`: one minute, or one minute after its last request
-//! or timed fault.
+//! The end of a scenario that states no `stop.at`: one minute, or one minute after a late input. An
+//! input is a request, or the start or the end of a finite fault.
 //!
 //! The default `stop.at` covers the times that the file determines. Where they depend on the run,
-//! the runner [awaits the workload](engine::sim::Limits::awaits_workload).
+//! the runner [awaits the inputs](engine::sim::Limits::awaits_inputs).
 
-use engine::sim::{Limits, Repetition};
-use kernel::time::SimDuration;
+use engine::sim::{FaultDuration, Limits, Repetition, Schedule, Trigger};
+use kernel::time::{SimDuration, SimTime};
 
 use crate::faults::triggers::TriggerSpec;
 use crate::faults::{FaultKind, FaultSpec};
@@ -15,8 +15,15 @@ use crate::scenario::stop::StopConditions;
 use crate::workload::{RequestInterval, RequestSchedule, WorkloadEntry};
 
 /// The latest default end, about 31 years. It keeps sums of times from overflowing.
-pub(crate) const LATEST_END: SimDuration = SimDuration::from_secs(1_000_000_000);
+pub const LATEST_END: SimDuration = SimDuration::from_secs(1_000_000_000);
 const INSTANT: SimDuration = SimDuration::from_nanos(1);
+
+/// The times of a fault that count as inputs.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum FaultTimes {
+    Starts,
+    StartsAndEnds,
+}
 
 impl Scenario {
     /// Returns the conditions of this scenario without its `stop`.
@@ -38,42 +45,71 @@ impl Scenario {
         self.has_open_end() && self.has_default_end()
     }
 
+    /// Returns whether a run can outlast `stop.at`, because only the run reveals the time of the
+    /// last input.
+    #[must_use]
+    pub fn awaits_inputs(&self) -> bool {
+        let mut triggers = self.faults.iter().map(|fault| &fault.trigger);
+        let has_trigger = triggers.any(|trigger| matches!(trigger, Some(TriggerSpec::When(_))));
+        (has_trigger || self.has_open_end()) && self.has_default_end()
+    }
+
+    /// Returns whether the continuation waits for every open operation and for the protocol's
+    /// timers. Programs have timers for their runtimes, and their own way to end a run.
+    #[must_use]
+    pub fn awaits_all_work(&self) -> bool {
+        !self.protocol.entry.info.has_final_phase && !self.has_walk() && self.has_default_end()
+    }
+
+    /// Returns the default `stop.at` without regard to the ends of faults.
+    #[must_use]
+    pub fn end_before_repairs(&self) -> SimDuration {
+        self.default_end_in(&self.environment, FaultTimes::Starts)
+    }
+
     pub(crate) fn default_stop_in(&self, environment: &Environment) -> StopConditions {
-        // The protocol's settings determine its roles, which the environment lacks.
-        let targets = environment.nodes.saturating_sub(self.nodes - self.faultable_nodes());
-        let faults = environment.faults.iter().filter_map(|fault| last_start(fault, targets));
-        let at = (environment.workload.iter().map(required_end))
-            .chain(faults.map(end_after))
-            .fold(Limits::DEFAULT_TIME, SimDuration::max);
         StopConditions {
-            at: at.min(LATEST_END),
+            at: self.default_end_in(environment, FaultTimes::StartsAndEnds),
             ..StopConditions::default_for(self.protocol.nodes)
         }
+    }
+
+    fn default_end_in(&self, environment: &Environment, times: FaultTimes) -> SimDuration {
+        // The protocol's settings determine its roles, which the environment lacks.
+        let targets = environment.nodes.saturating_sub(self.nodes - self.faultable_nodes());
+        let faults = environment.faults.iter().filter_map(|fault| last_time(fault, targets, times));
+        (environment.workload.iter().map(required_end))
+            .chain(faults.map(Limits::end_after))
+            .fold(Limits::DEFAULT_TIME, SimDuration::max)
+            .min(LATEST_END)
     }
 }
 
 impl Environment {
-    /// Returns whether the time of the last request depends on the run.
-    pub(crate) fn has_open_end(&self) -> bool {
-        // A walk issues the requests in its steps.
-        self.interleaving.as_ref().is_none_or(|steps| steps.walk.is_none())
-            && self.workload.iter().any(|entry| last_request(entry).is_none())
+    /// Returns whether a random walk selects the steps of the run, including its requests.
+    #[must_use]
+    pub fn has_walk(&self) -> bool {
+        self.interleaving.as_ref().is_some_and(|steps| steps.walk.is_some())
     }
-}
 
-/// Returns the end of a run whose last input is at `last`.
-fn end_after(last: SimDuration) -> SimDuration {
-    if last < Limits::DEFAULT_TIME {
-        Limits::DEFAULT_TIME
-    } else {
-        last.saturating_add(Limits::DEFAULT_TIME)
+    /// Returns whether the time of the last request depends on the run.
+    fn has_open_end(&self) -> bool {
+        !self.has_walk() && self.workload.iter().any(|entry| last_request(entry).is_none())
+    }
+
+    /// Returns the longest time from the event that triggers a fault to its last start or end.
+    pub(crate) fn longest_triggered_fault(&self) -> SimDuration {
+        let is_triggered = |fault: &&FaultSpec| matches!(fault.trigger, Some(TriggerSpec::When(_)));
+        let triggered = self.faults.iter().filter(is_triggered);
+        let lengths = triggered.map(|fault| last_change(fault, fault.end, SimDuration::ZERO));
+        lengths.max().unwrap_or_default()
     }
 }
 
 /// Returns the end that a workload entry needs, as far as the file determines it.
 fn required_end(entry: &WorkloadEntry) -> SimDuration {
     match (last_request(entry), &entry.schedule) {
-        (Some(last), _) => end_after(last),
+        (Some(last), _) => Limits::end_after(last),
         (None, RequestSchedule::Repeated { until: Some(until), count: None, .. }) => *until,
         (None, RequestSchedule::Repeated { from: at, .. } | RequestSchedule::Once { at }) => *at,
     }
@@ -89,34 +125,38 @@ fn last_request(entry: &WorkloadEntry) -> Option<SimDuration> {
             from,
             until,
             count,
-        } => last_of_series(from, Repetition { every, until, count }),
+        } => {
+            let series = Repetition { every, until, count };
+            Some(series.last_time(SimTime::ZERO.after(from)).since(SimTime::ZERO))
+        }
         RequestSchedule::Repeated { .. } => None,
     }
 }
 
-/// Returns the latest time at which a timed fault can start, or the first start of an endless
-/// series. An upgrade starts at each of its targets, of which there are at most `nodes`.
-fn last_start(fault: &FaultSpec, nodes: u32) -> Option<SimDuration> {
+/// Returns the latest of the `times` of a timed fault, or the first start of an endless series. An
+/// upgrade starts at each of its targets, of which there are at most `nodes`.
+fn last_time(fault: &FaultSpec, nodes: u32, times: FaultTimes) -> Option<SimDuration> {
     let first = match fault.trigger {
         Some(TriggerSpec::At(latest) | TriggerSpec::Between(_, latest)) => latest,
         Some(TriggerSpec::When(_)) => return None,
         None => SimDuration::ZERO,
     };
-    let last = match (&fault.kind, fault.repetition) {
-        (FaultKind::Upgrade { downtime, .. }, _) => {
+    let last = match (&fault.kind, times) {
+        (FaultKind::Upgrade { downtime, .. }, FaultTimes::Starts) => {
             fault.upgrade_times(nodes).map(|(_, end)| end.saturating_sub(downtime.0))
         }
+        (FaultKind::Upgrade { .. }, FaultTimes::StartsAndEnds) => {
+            fault.upgrade_times(nodes).map(|(_, end)| end)
+        }
         (FaultKind::Churn { .. }, _) => fault.fixed_end().map(|end| end.saturating_sub(INSTANT)),
-        (_, Some(series)) => last_of_series(first, series),
-        (_, None) => None,
+        (_, FaultTimes::Starts) => Some(last_change(fault, FaultDuration::Forever, first)),
+        (_, FaultTimes::StartsAndEnds) => Some(last_change(fault, fault.end, first)),
     };
     Some(last.unwrap_or(first))
 }
 
-/// Returns the last time of a periodic series, unless it is endless.
-fn last_of_series(first: SimDuration, series: Repetition) -> Option<SimDuration> {
-    let period = series.every.as_nanos().max(1);
-    let by_time = series.until.map(|end| end.saturating_sub(first).as_nanos().div_ceil(period));
-    let count = by_time.into_iter().chain(series.count).min()?;
-    Some(first.saturating_add(series.every.saturating_mul(count.saturating_sub(1))))
+/// Returns the last start or end of a fault that first starts at `first`, with this `duration`.
+fn last_change(fault: &FaultSpec, duration: FaultDuration, first: SimDuration) -> SimDuration {
+    let schedule = Schedule { start: Trigger::At(first), duration, repetition: fault.repetition };
+    schedule.last_change(SimTime::ZERO.after(first)).since(SimTime::ZERO)
 }

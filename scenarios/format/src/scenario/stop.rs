@@ -92,7 +92,7 @@ fn parse_conditions(f: &mut Fields<'_>, nodes: NodeKind) -> StopConditions {
         "at",
         at,
         "Time after which the run continues only to decide what is open. The default also covers \
-         later requests and timed faults.",
+         late requests, faults and timers.",
     );
     let when = f.field("when", when, doc);
     let doc = "Maximum number of events. Default: 10 million, 1 million for Python or 2 million for \

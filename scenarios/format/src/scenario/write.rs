@@ -154,7 +154,7 @@ impl Scenario {
             stop,
         } = environment;
         let default = self.default_stop_in(environment);
-        let needs_at = self.spans.stop_at.is_some() && environment.has_open_end();
+        let needs_at = self.spans.stop_at.is_some();
         let assertions = expect.iter().map(|it| match &it.condition {
             Some((condition, _)) => format!("{} where {condition}", it.text),
             None => it.text.clone(),

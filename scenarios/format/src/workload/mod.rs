@@ -254,7 +254,10 @@ pub(crate) fn parse_workload(
                 } else {
                     None
                 };
-                if is_valid && schedule.is_closed_loop() && !protocol.spec.has_response() {
+                if is_valid
+                    && schedule.is_closed_loop()
+                    && !protocol.spec.has_response(operations - 1)
+                {
                     let error = Diagnostic::error(
                         Code::S106,
                         f.span_of("clients"),

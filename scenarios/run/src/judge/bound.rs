@@ -106,6 +106,7 @@ impl WindowMetrics {
         // Cutting the run short does not affect a window that has already ended.
         let truncation = match (Truncation::detect(scenario, stop_reason), until) {
             _ if time_series.is_final(scenario, expr.metric.name) => None,
+            _ if time_series.is_final_rate(&metrics, expr.metric.name) => None,
             (_, Some(at)) if at <= end => None,
             (_, Some(_)) if stop_reason == StopReason::Time => Some(Doubt::WindowAfterStop),
             (truncation, _) => truncation.map(|_| Doubt::Truncated),

@@ -11,7 +11,7 @@ mod result;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use engine::sim::{MarkCount, StopReason};
+use engine::sim::{MarkCount, SimOutcome, StopReason};
 use engine::trace::{FaultNumber, Trace};
 use format::Scenario;
 use kernel::id::{NodeId, VersionId};
@@ -60,6 +60,8 @@ pub struct Run {
     /// The end of the events after `stop.at`, if the run had to continue.
     #[doc(hidden)]
     pub continuation: Option<Extent>,
+    /// Whether the limit of the continuation came before a timer that it waited for.
+    pub(crate) has_unfired_timer: bool,
     /// Whether the run ended idle while links were retransmitting to unreachable peers.
     pub has_stalled_links: bool,
     /// The most frequent step at the end of a run that reached an event limit.
@@ -161,11 +163,12 @@ impl Run {
         }
     }
 
-    /// Returns the time of the first panic or safety violation after `stop.at`, if there is one.
+    /// Returns the time of the first panic or violation after `stop.at`, if there is one. A missed
+    /// deadline counts from its trigger.
     #[must_use]
     pub fn late_failure(&self) -> Option<SimTime> {
         self.continuation?;
-        let violations = self.assertions.iter().filter_map(AssertionResult::violating_event);
+        let violations = self.assertions.iter().filter_map(AssertionResult::decisive_event);
         let failures = violations.chain(self.panicked.as_ref().map(|it| it.at));
         failures.map(|it| it.at).filter(|at| *at > self.extent().at).min()
     }
@@ -201,7 +204,14 @@ impl Run {
 /// Evaluates the assertions of a scenario. A run in which the protocol panicked has no results.
 /// Neither has a run that ended with an error, unless a violation came first.
 pub(super) fn judge(scenario: &Scenario, execution: Execution) -> Run {
-    let Execution { outcome, time_series, continuation, mut panicked, repeated_step } = execution;
+    let Execution {
+        outcome,
+        time_series,
+        continuation,
+        has_unfired_timer,
+        mut panicked,
+        repeated_step,
+    } = execution;
     if let Some(panic) = panicked.as_mut().filter(|it| it.is_failure_after_fault) {
         panic.is_hosting_error =
             outcome.faults.iter().all(|it| it.fired == 0 && !it.fired_after_stop);
@@ -231,6 +241,7 @@ pub(super) fn judge(scenario: &Scenario, execution: Execution) -> Run {
         && panicked.is_none()
         && assertions.iter().all(AssertionResult::is_as_expected);
     let is_satisfied = assertions.iter().flat_map(|it| it.parts.values()).all(|it| *it);
+    let has_unreached_input = has_unreached_input(scenario, &outcome);
     let mut run = Run {
         verdict,
         objection: is_unchecked.then_some(Objection::UncheckedViolation),
@@ -238,6 +249,7 @@ pub(super) fn judge(scenario: &Scenario, execution: Execution) -> Run {
         stop_reason: outcome.stop_reason,
         is_idle: outcome.end.idle_since.is_some(),
         continuation,
+        has_unfired_timer,
         repeated_step,
         has_stalled_links: outcome.has_stalled_links,
         faults: fault_notes::fault_reports(scenario, &outcome),
@@ -268,8 +280,25 @@ pub(super) fn judge(scenario: &Scenario, execution: Execution) -> Run {
     if run.stop_reason == StopReason::Interrupted {
         run.object(Objection::Interrupted);
     }
+    if has_unreached_input {
+        run.object(Objection::UnreachedInput);
+    }
     if !is_satisfied {
         run.object(Objection::UnsatisfiedPart);
     }
     run
+}
+
+/// Returns whether a limit has ended a run before an input that its default end covers.
+fn has_unreached_input(scenario: &Scenario, outcome: &SimOutcome) -> bool {
+    let has_due_fault = outcome.faults.iter().any(|count| count.unreached_change.is_some());
+    let is_unreached = match outcome.stop_reason {
+        StopReason::Events | StopReason::Memory => has_due_fault || !outcome.has_workload_ended,
+        // The default end has an upper limit too.
+        StopReason::Time => {
+            has_due_fault && outcome.end_time >= SimTime::ZERO.after(format::LATEST_END)
+        }
+        _ => false,
+    };
+    is_unreached && scenario.has_default_end()
 }

@@ -56,6 +56,9 @@ pub enum Objection {
     /// A program has declared an assertion, but has not satisfied it.
     #[display("a declared assertion was never satisfied")]
     UnsatisfiedPart,
+    /// A limit ended a run without a stated `stop.at` before its last request or fault.
+    #[display("a limit ended the run before its last request or fault")]
+    UnreachedInput,
     /// The user stopped the run.
     #[display("the run was interrupted")]
     Interrupted,
@@ -216,6 +219,14 @@ impl AssertionResult {
         let safety_violation =
             if self.class == AssertionClass::Always { self.violation.as_ref() } else { None };
         self.detected_at.or(safety_violation.map(|violation| violation.since))
+    }
+
+    /// Returns the first event that the violation needs a run to include: the
+    /// [violating event](AssertionResult::violating_event), or the trigger of a missed deadline.
+    #[must_use]
+    #[doc(hidden)]
+    pub fn decisive_event(&self) -> Option<Moment> {
+        self.violating_event().or(self.violation.as_ref().map(|violation| violation.since))
     }
 
     /// Returns whether the assertion was violated, even if the violation was expected.

@@ -37,7 +37,7 @@ pub(crate) fn final_phase(scenario: &Scenario, setup: &mut Setup) -> Option<Plan
 
 /// Returns the time at which a fault last starts or ends, if that is known before the run. Only the
 /// activations that start by `stop` count.
-pub(crate) fn last_change(fault: &Fault, stop: SimTime) -> Option<SimTime> {
+fn last_change(fault: &Fault, stop: SimTime) -> Option<SimTime> {
     let schedule = &fault.schedule;
     let first = schedule.first_start().filter(|it| *it <= stop)?;
     if schedule.is_endless() {

@@ -2,21 +2,21 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use engine::sim::{FaultEffect, HeldMessage, LateTimer, StopReason, VersionChange};
-use format::{FaultKind, FaultSpec, MetricExpr, Scenario, StopWhen};
+use engine::sim::{FaultEffect, HeldMessage, LateTimer, VersionChange};
+use format::{FaultKind, FaultSpec, Scenario};
 use kernel::id::{NodeId, VersionId};
 use kernel::summary::node_list;
 use kernel::time::{SimDuration, SimTime};
 use registry::marks;
 use registry::metrics::{
     BYTES_PER_REQUEST, Coverage, IGNORED_REQUESTS, LINK_OVERHEAD, MESSAGES_PER_REQUEST,
-    MESSAGES_PER_SECOND, WORKLOAD_SENDS, counts_retransmissions,
 };
 
 use super::Note;
+use super::end_notes::end_notes;
 use crate::judge::describe_delayers;
-use crate::plan::{plan_faults, requests_after_stop};
-use crate::{AssertionStatus, Run, TooManyFaulty, Verdict, partition_layouts};
+use crate::plan::plan_faults;
+use crate::{Run, TooManyFaulty, Verdict, partition_layouts};
 
 impl Run {
     /// Returns the notes that apply to this run in any runtime.
@@ -77,8 +77,7 @@ fn collect(scenario: &Scenario, run: &Run) -> Vec<Note> {
     if scenario.workload.iter().any(|it| it.repeats_payload()) {
         notes.push(Note::EqualPayloads);
     }
-    notes.extend(cut_off_note(scenario, run));
-    notes.extend(stop_note(scenario, run));
+    notes.extend(end_notes(scenario, run));
     notes.extend(run.late_failure().map(|at| Note::LateFailure { at_ns: at.as_nanos() }));
     if !scenario.protocol.nodes.is_reproducible() {
         notes.push(Note::NotReproducible);
@@ -349,59 +348,4 @@ fn mixed_operations(scenario: &Scenario) -> Option<Note> {
         operations.filter(|it| scenario.protocol.spec.operation_start(it.index).is_some());
     let names = Vec::from_iter(BTreeSet::from_iter(counted.map(|it| it.name.to_string())));
     (names.len() > 1).then(|| Note::MixedOperations { operations: names.join(", ") })
-}
-
-fn cut_off_note(scenario: &Scenario, run: &Run) -> Option<Note> {
-    let stop_ns = scenario.stop.at.as_nanos();
-    // An interleaving issues requests regardless of their times.
-    if run.metrics.virtual_time_ns < stop_ns
-        || scenario.interleaving.is_some()
-        || scenario.has_default_end()
-    {
-        return None;
-    }
-    let (requests, is_exact) = requests_after_stop(scenario, &run.client_requests);
-    (requests > 0).then_some(Note::CutOffRequests { requests, is_exact, stop_ns })
-}
-
-fn stop_note(scenario: &Scenario, run: &Run) -> Option<Note> {
-    let stop = scenario.stop;
-    match run.stop_reason {
-        // A real run can also be stopped by hand before that time.
-        StopReason::Time
-            if stop.when == StopWhen::Quiescent
-                && !scenario.has_final_phase()
-                && run.metrics.virtual_time_ns >= stop.at.as_nanos() =>
-        {
-            let is_undecided =
-                run.assertions.iter().any(|it| it.status == AssertionStatus::Pending);
-            let is_final = |it: &MetricExpr| match it.metric.name {
-                // An unfinished cost has its own note.
-                MESSAGES_PER_REQUEST | BYTES_PER_REQUEST | WORKLOAD_SENDS | LINK_OVERHEAD
-                | MESSAGES_PER_SECOND => true,
-                name => run.time_series.is_final(scenario, name),
-            };
-            let affects_result = is_undecided || !scenario.measure.iter().all(is_final);
-            affects_result.then_some(Note::StillActive { stop_ns: run.metrics.virtual_time_ns })
-        }
-        StopReason::Events => {
-            Some(Note::EventLimit { events: stop.events, repeated_step: run.repeated_step.clone() })
-        }
-        StopReason::Violation => {
-            Some(Note::StoppedAfterViolation { events: stop.events_after_violation? })
-        }
-        StopReason::Interrupted => Some(Note::Interrupted),
-        StopReason::Memory => Some(Note::MemoryLimit {
-            nodes: scenario.nodes,
-            state_bytes: run.state_bytes,
-            limit_bytes: stop.memory,
-        }),
-        StopReason::Panicked => run.later_error.clone().map(|message| Note::LaterError { message }),
-        StopReason::Quiescent if run.has_stalled_links => {
-            let mut names = scenario.used_metrics().map(|it| it.metric.name);
-            let metric = names.find(|it| counts_retransmissions(it))?.to_owned();
-            Some(Note::EndlessRetransmission { metric })
-        }
-        StopReason::Time | StopReason::Quiescent => None,
-    }
 }

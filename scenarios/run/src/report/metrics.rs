@@ -3,12 +3,15 @@
 use std::collections::BTreeMap;
 
 use derive_more::Display;
+use format::{Scenario, TimeWindow};
 use kernel::id::NodeId;
+use kernel::time::SimTime;
 use registry::metrics::MetricValue;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
 use crate::Run;
+use crate::explanation::instant;
 use crate::metrics::Summary;
 
 /// The metrics of a whole run, by name. Durations are in nanoseconds.
@@ -48,6 +51,37 @@ impl MetricsReport {
             others,
         }
     }
+}
+
+/// The period in which the workload ran, as some of its rates measure it.
+#[derive(Clone, Debug, Display, PartialEq, Eq, Serialize, Deserialize)]
+#[display("{} measured from {} to {}", metrics.join(", "), instant(*from_ns), instant(*until_ns))]
+pub struct RateWindow {
+    /// The names of the rates.
+    pub metrics: Vec<String>,
+    /// The time of the first request.
+    pub from_ns: u64,
+    /// The time of the last request, or at which 95% of the operations had ended.
+    pub until_ns: u64,
+}
+
+/// Groups the rates that the scenario uses by their windows.
+pub(super) fn rate_windows(scenario: &Scenario, run: &Run) -> Vec<RateWindow> {
+    let mut names: BTreeMap<[SimTime; 2], Vec<String>> = BTreeMap::new();
+    for expr in scenario.used_metrics().filter(|expr| expr.window == TimeWindow::WholeRun) {
+        if let Some(rate) = run.metrics.rate(expr.metric.name) {
+            let metrics = names.entry(rate.window).or_default();
+            if !metrics.iter().any(|name| name == expr.metric.name) {
+                metrics.push(expr.metric.name.to_owned());
+            }
+        }
+    }
+    let window = |([from, until], metrics): ([SimTime; 2], _)| RateWindow {
+        metrics,
+        from_ns: from.as_nanos(),
+        until_ns: until.as_nanos(),
+    };
+    names.into_iter().map(window).collect()
 }
 
 /// Something that happened to a message on the network.

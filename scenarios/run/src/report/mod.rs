@@ -3,6 +3,7 @@
 
 mod assertion;
 mod collect_notes;
+mod end_notes;
 mod metrics;
 mod note;
 mod note_counts;
@@ -26,7 +27,7 @@ use crate::{AssertionStatus, Run, Verdict};
 pub use assertion::{
     AssertionReport, ObligationCounts, OpenTriggerReport, ViolationReport, WaitReport,
 };
-pub use metrics::{MessageFate, MetricsReport};
+pub use metrics::{MessageFate, MetricsReport, RateWindow};
 pub use note::{Level, Note, NoteCount};
 pub use note_counts::NoteCounts;
 pub use text::{
@@ -98,6 +99,9 @@ pub struct RunReport {
     pub message_fates: BTreeMap<MessageFate, u64>,
     /// The metrics of the whole run.
     pub metrics: MetricsReport,
+    /// The windows of the rates that the scenario uses without stating one.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub rate_windows: Vec<RateWindow>,
     /// The deployment and the simulation of the same scenario, if the run used UDP.
     pub udp: Option<UdpReport>,
     /// The difference from the stored snapshot, if the run was compared with it.
@@ -282,6 +286,7 @@ impl RunReport {
             marks: marks.collect(),
             message_fates: metrics::message_fates(run),
             metrics: MetricsReport::new(run),
+            rate_windows: metrics::rate_windows(scenario, run),
             udp: None,
             snapshot_mismatch: None,
             reproduce: String::new(),

@@ -30,8 +30,8 @@ pub enum Note {
     #[display("{fault} ({description}) fired only after `stop.at`, while the run continued")]
     FiredAfterStop { fault: String, description: String },
     #[display(
-        "the failure at {} is after `stop.at`; the run had continued to decide its open \
-         obligations and operations",
+        "the failure at {} is after `stop.at`; the run had continued for its open \
+         obligations, operations and timers",
         instant(*at_ns)
     )]
     LateFailure { at_ns: u64 },
@@ -157,6 +157,32 @@ pub enum Note {
         pluralize(*requests, "request")
     )]
     CutOffRequests { requests: u64, is_exact: bool, stop_ns: u64 },
+    #[display(
+        "`stop.at` ({}) cut off the end of {fault} ({description}) at {}",
+        SimDuration::from_nanos(*stop_ns),
+        instant(*end_ns)
+    )]
+    CutOffFault { fault: String, description: String, end_ns: u64, stop_ns: u64 },
+    #[display(
+        "`stop.at` ({}) cut off {}",
+        SimDuration::from_nanos(*stop_ns),
+        pluralize(*operations, "open operation")
+    )]
+    CutOffOperations { operations: u64, stop_ns: u64 },
+    #[display("{} never ended", pluralize(*operations, "operation"))]
+    UnansweredOperations { operations: u64 },
+    #[display(
+        "the run cannot reach the end of {fault} ({description}) at {} in {events} events; state \
+         `stop.at` to end before it, or use a fault without an end",
+        instant(*end_ns)
+    )]
+    UnreachableFault { fault: String, description: String, end_ns: u64, events: u64 },
+    #[display(
+        "a timer had not fired when the continuation reached its limit at {}; state a later \
+         `stop.at` to test it",
+        instant(*at_ns)
+    )]
+    UnfiredTimer { at_ns: u64 },
     #[display(
         "the limit of {events} events was reached (raise it with `--set stop.events=..`){}",
         repeated_step.as_ref().map(|it| format!("; {it}")).unwrap_or_default()
@@ -291,6 +317,8 @@ impl Note {
             | Note::CountedUntilResults { .. }
             | Note::MixedOperations { .. }
             | Note::StillActive { .. }
+            | Note::CutOffOperations { .. }
+            | Note::UnansweredOperations { .. }
             | Note::StoppedAfterViolation { .. }
             | Note::NotReproducible
             | Note::Settled { .. }
@@ -302,6 +330,15 @@ impl Note {
             | Note::Lifecycle { .. } => Level::Note,
             _ => Level::Warning,
         }
+    }
+
+    /// Returns whether the note names work that a stated `stop.at` has cut off.
+    #[must_use]
+    pub const fn is_cut_off(&self) -> bool {
+        matches!(
+            self,
+            Note::CutOffRequests { .. } | Note::CutOffFault { .. } | Note::CutOffOperations { .. }
+        )
     }
 
     /// Returns whether injected faults or another order of events routinely cause this note.
@@ -318,6 +355,10 @@ impl Note {
                 | Note::UngroupedNodes { .. }
                 | Note::DroppedRequests { .. }
                 | Note::CutOffRequests { .. }
+                | Note::CutOffFault { .. }
+                | Note::CutOffOperations { .. }
+                | Note::UnansweredOperations { .. }
+                | Note::UnfiredTimer { .. }
                 | Note::IgnoredRequests { .. }
                 | Note::ExtendedDeadline { .. }
                 | Note::OmittedOperations { .. }
@@ -371,6 +412,18 @@ impl Note {
             }
             Note::DroppedRequests { .. } => "nodes that were down dropped requests".into(),
             Note::CutOffRequests { .. } => "`stop.at` cut off requests".into(),
+            Note::CutOffFault { fault, .. } => format!("`stop.at` cut off the end of {fault}"),
+            Note::CutOffOperations { .. } => "`stop.at` cut off open operations".into(),
+            Note::UnansweredOperations { .. } => "operations never ended".into(),
+            Note::UnreachableFault { fault, .. } => format!(
+                "the end of {fault} is beyond `stop.events`; state `stop.at` to end before it, or \
+                 use a fault without an end"
+            ),
+            Note::UnfiredTimer { .. } => {
+                "a timer had not fired at the limit of the continuation; state a later `stop.at` to \
+                 test it"
+                    .into()
+            }
             Note::IgnoredRequests { .. } => {
                 "nodes whose previous request was still open ignored requests".into()
             }
@@ -421,6 +474,8 @@ impl Note {
         match *self {
             Note::DroppedRequests { dropped: amount, .. }
             | Note::CutOffRequests { requests: amount, .. }
+            | Note::CutOffOperations { operations: amount, .. }
+            | Note::UnansweredOperations { operations: amount }
             | Note::IgnoredRequests { ignored: amount, .. }
             | Note::OmittedOperations { operations: amount, .. }
             | Note::NoChannel { messages: amount, .. }

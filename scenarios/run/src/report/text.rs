@@ -296,6 +296,9 @@ impl Text<'_> {
         };
         text.extend(report.udp.iter().map(|udp| wrap("  udp: ", &udp.deployment, "       ")));
         text += &wrap("  ", &self.counts(), "    ");
+        text.extend(
+            report.rate_windows.iter().map(|window| wrap("  ", &window.to_string(), "    ")),
+        );
         if let Some(versions) = &report.versions {
             text.extend(versions.definitions().map(|it| wrap("  ", &it, "    ")));
             let timelines = versions.timelines(report.nodes).into_iter();

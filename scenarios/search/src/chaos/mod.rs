@@ -17,7 +17,7 @@ mod window;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use engine::sim::FaultDuration;
+use engine::sim::{FaultDuration, Limits};
 use format::{
     Assertion, AssertionKind, AssumedGuarantee, ChaosSettings, FaultFamily, FaultKind, LinkSpec,
     Scenario,
@@ -317,6 +317,7 @@ impl Chaos {
             longest_outage: (has_retransmission && extended_horizon < longest_outage)
                 .then_some(longest_outage),
             extended_stop: (!has_processes
+                && !has_time_after_default_end(scenario)
                 && scenario.stop.at < extended_horizon.saturating_mul(2))
             .then(|| recovery_time(scenario).saturating_add(extended_horizon)),
             event_limit: (baseline.metrics.events.saturating_mul(30) + 10_000)
@@ -490,6 +491,11 @@ impl Chaos {
         scenario.environment.stop.at = base.stop.at.max(extended.unwrap_or_default());
         let is_valid = perturbation.is_always_valid(base);
         perturbation.apply(base, scenario);
+        // The run then waits for the added faults, and continues as that of the file does.
+        if base.has_default_end() && !scenario.has_walk() {
+            let default = scenario.default_stop().at;
+            scenario.environment.stop.at = default.max(extended.unwrap_or_default());
+        }
         is_valid
     }
 }
@@ -504,6 +510,15 @@ fn longest_delay(fault: &FaultKind) -> Option<SimDuration> {
 
 fn crash_count(run: &Run) -> u64 {
     run.crashed.len() as u64 + run.metrics.counters.recoveries
+}
+
+/// Returns whether the scenario has the default end, which leaves enough time for each deadline to
+/// expire after any fault.
+fn has_time_after_default_end(scenario: &Scenario) -> bool {
+    let enabled = scenario.expect.iter().filter(|assertion| assertion.is_enabled());
+    let mut deadlines = enabled.filter_map(Assertion::deadline);
+    scenario.has_default_end()
+        && deadlines.all(|deadline| deadline.saturating_mul(2) <= Limits::DEFAULT_TIME)
 }
 
 /// Returns how long a run continues after the last fault: long enough for every liveness deadline

@@ -1,6 +1,6 @@
 //! Runs a script for each seed, and adds its recordings to the result of a search.
 
-use crate::runner::Checks;
+use crate::runner::{Checks, RunKind};
 use std::sync::Arc;
 
 use engine::sim::StopReason;
@@ -47,15 +47,15 @@ pub fn search(
             result.report.skip(seed);
             continue;
         };
-        let mut recording = record(&scenario, terminal.cloned(), &mut *script)?;
+        let recording = record(&scenario, terminal.cloned(), &mut *script)?;
         let run = evaluate(&recording.scenario, plan.options.clone());
         // Only the plain run has checkers, which use memory and can end the run.
         let was_cut_short = run.panicked.is_some()
             || matches!(run.stop_reason, StopReason::Memory | StopReason::Violation);
         let is_consistent =
             was_cut_short || recording.result.is_err() || recording.is_repeated_by(&run);
-        let run = recording.postpone_end(run, &plan.options);
-        let mut trial = Trial::new(&runs, &recording.scenario, &run, &plan.options, Checks::All);
+        let mut trial =
+            Trial::new(&runs, &recording.scenario, &run, &plan.options, RunKind::Full, Checks::All);
         match recording.result {
             Err(_) => trial.failures.insert(0, Failure::new("test", FailureKind::Test)),
             Ok(_) if is_consistent => (),

@@ -7,26 +7,23 @@
 //! 2. Entries are only appended, so that no earlier entry changes its number or its draws.
 //! 3. The verdicts come from the plain run. The scripted run has no checkers, which would take an
 //!    open fault to be permanent.
-//! 4. `stop.at` is the script's time limit. The run continues to it after the script, unless the
-//!    script [allows an early end](Session::allow_early_end).
+//! 4. `stop.at` is the script's time limit. The run continues to it after the script. If the
+//!    scenario leaves it to the default, the plain run also covers the script's late actions.
 
 use std::sync::Arc;
 
 use engine::sim::Traffic;
 use format::editor::{Change, edit, source_of};
 use format::{
-    Assertion, AssertionKind, BYTES_MAX, DiskAfterCrash, FaultDuration, FaultEnd, FaultKind,
-    FaultSpec, InvalidScenario, ResumeOrder, Scenario, StopWhen, WorkloadEntry,
+    BYTES_MAX, DiskAfterCrash, FaultDuration, FaultEnd, FaultKind, FaultSpec, InvalidScenario,
+    ResumeOrder, Scenario, StopWhen, WorkloadEntry,
 };
 use kernel::id::NodeId;
 use kernel::protocol::StateSummary;
 use kernel::protocol_spec::Terminal;
 use kernel::random::{DrawKey, Purpose};
 use kernel::time::{SimDuration, SimTime};
-use run::{
-    AssertionResult, AssertionStatus, Interruption, LiveRun, RecordedObservation, Run, RunOptions,
-    Verdict, evaluate,
-};
+use run::{Interruption, LiveRun, RecordedObservation, Run};
 
 mod driver;
 
@@ -74,7 +71,8 @@ pub struct Session {
     faults: Vec<usize>,
     run: LiveRun,
     choices: u64,
-    may_end_early: bool,
+    /// Whether the scenario left `stop.at` to the default before the script's actions.
+    has_default_end: bool,
 }
 
 /// A panic of a script, such as that of a failed `assert!`.
@@ -97,26 +95,11 @@ pub struct Recording {
     pub scenario: Scenario,
     /// The fingerprint of the scripted run, or the failure of the script.
     pub result: Result<u64, ScriptFailure>,
-    /// The recording up to the original `stop.at`, if `scenario` ends early.
-    full: Option<Scenario>,
+    /// The time up to which the scripted run has lasted.
+    limit: SimDuration,
 }
 
 impl Recording {
-    /// Undoes an early end unless the plain `run` of the recording has decided every assertion. That
-    /// run continues by itself while obligations are open. Returns the run of the final recording.
-    fn postpone_end(&mut self, run: Run, options: &RunOptions) -> Run {
-        let holds = |it: &AssertionResult| {
-            matches!(it.status, AssertionStatus::Held | AssertionStatus::DoesNotApply)
-        };
-        let is_decided = run.verdict == Verdict::Pass && run.assertions.iter().all(holds);
-        let Some(full) = self.full.take() else { return run };
-        if is_decided {
-            return run;
-        }
-        self.scenario = full;
-        evaluate(&self.scenario, options.clone())
-    }
-
     /// Returns whether a plain run of the recording has the events of the scripted run, as it does
     /// if the protocol is deterministic.
     #[must_use]
@@ -128,8 +111,10 @@ impl Recording {
         // faults of an idle system.
         let mut series = self.scenario.faults.iter().filter_map(|it| it.repetition.as_ref());
         let has_endless_fault = series.any(|it| it.until.is_none() && it.count.is_none());
-        (run.has_stalled_links || has_endless_fault || self.scenario.has_final_phase())
-            && self.result == Ok(LiveRun::drive(&self.scenario, None, LiveRun::finish))
+        let is_longer = run.metrics.virtual_time_ns > self.limit.as_nanos();
+        (run.has_stalled_links || has_endless_fault || is_longer || self.scenario.has_final_phase())
+            && self.result
+                == Ok(LiveRun::drive(&self.scenario.ending_at(self.limit), None, LiveRun::finish))
     }
 }
 
@@ -156,7 +141,7 @@ pub fn record(
             faults: Vec::new(),
             run,
             choices: 0,
-            may_end_early: false,
+            has_default_end: scenario.has_default_end(),
         };
         let panic = LiveRun::catch_failure(|| script(&mut session));
         // After a panic of the protocol, the script has only been interrupted.
@@ -215,20 +200,6 @@ impl Session {
     /// Fails if the recording is too large.
     pub fn checkpoint(&self) -> Result<(Scenario, u64), ScriptError> {
         Ok((self.recorded(self.scenario.stop.at)?, self.run.last_event()))
-    }
-
-    /// Runs until the scenario's own workload and faults have ended, or to `stop.at`.
-    ///
-    /// # Errors
-    /// Fails if the run ends earlier.
-    pub fn finish_timetable(&mut self) -> Result<(), ScriptError> {
-        Ok(self.run.finish_timetable(&self.scenario).map(drop)?)
-    }
-
-    /// Lets the run end before `stop.at`, as soon as the script has returned, the scenario's own
-    /// workload and faults have ended, and no obligation is open.
-    pub const fn allow_early_end(&mut self) {
-        self.may_end_early = true;
     }
 
     /// Returns an index below `count`, which must be positive. It depends only on the seed and on
@@ -410,34 +381,20 @@ impl Session {
         self.recorded(self.now().since(SimTime::ZERO).max(SimDuration::from_nanos(1))).ok()
     }
 
-    fn finish(
-        mut self,
-        failure: Option<(String, Option<String>)>,
-    ) -> Result<Recording, ScriptError> {
-        let full = self.recorded(self.scenario.stop.at)?;
+    fn finish(self, failure: Option<(String, Option<String>)>) -> Result<Recording, ScriptError> {
+        let limit = self.scenario.stop.at;
+        let mut scenario = self.recorded(limit)?;
         if let Some((message, location)) = failure {
             let result = Err(ScriptFailure { at: self.now(), message, location });
             // A script that has failed leaves its faults open, which would violate liveness
             // properties in the remaining time.
-            let scenario = self.recorded_until_now().unwrap_or(full);
-            return Ok(Recording { scenario, result, full: None });
+            let scenario = self.recorded_until_now().unwrap_or(scenario);
+            return Ok(Recording { scenario, result, limit });
         }
-        // A metric or a pattern of outputs describes the whole run.
-        let is_about_events = |it: &Assertion| {
-            use AssertionKind::{Always, Eventually, Sometimes};
-            !it.is_enabled()
-                || matches!(it.kind, Always { .. } | Eventually { .. } | Sometimes { .. })
-        };
-        if self.may_end_early
-            && full.expect.iter().all(is_about_events)
-            && !full.has_final_phase()
-            && let Ok(fingerprint) = self.run.finish_timetable(&full)
-            && self.now() < SimTime::ZERO.after(full.stop.at)
-            && let Some(scenario) = self.recorded_until_now()
-        {
-            return Ok(Recording { scenario, result: Ok(fingerprint), full: Some(full) });
+        if self.has_default_end {
+            scenario.environment.stop.at = scenario.default_stop().at;
         }
-        Ok(Recording { scenario: full, result: Ok(self.run.finish()), full: None })
+        Ok(Recording { scenario, result: Ok(self.run.finish()), limit })
     }
 }
 

@@ -274,6 +274,8 @@ pub struct FaultCount {
     pub fired_after_stop: bool,
     /// The first event in which the fault had an effect.
     pub first: Option<Moment>,
+    /// The time at which a finite fault last starts or ends, if the run has not reached it.
+    pub unreached_change: Option<SimTime>,
 }
 
 /// Statistics on the occurrences of one mark.

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 /// The version of the simulation model. Within one version, a scenario and a seed produce the same
 /// trace on every platform.
-pub const MODEL_VERSION: u32 = 15;
+pub const MODEL_VERSION: u32 = 16;
 
 /// The last model version that some kinds of stored data do not state.
 const LAST_UNSTATED: u32 = 14;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::{RunEnd, Totals};
+use super::{RunEnd, Totals, WorkloadRate};
 use crate::histogram::Histogram;
 use crate::id::NodeId;
 use crate::time::{SimDuration, SimTime};
@@ -50,7 +50,7 @@ impl Metric {
         Metric::number(name, description).with_unit(MetricUnit::Fraction)
     }
 
-    /// Defines a rate, which [`Measurement::per_second`] measures.
+    /// Defines a rate, which [`Rate::per_second`](super::Rate::per_second) measures.
     #[must_use]
     pub const fn per_second(name: &'static str, description: &'static str) -> Metric {
         Metric::number(name, description).with_unit(MetricUnit::PerSecond)
@@ -206,6 +206,9 @@ pub enum MeasuredValue {
     /// The totals of [`Operations`](super::Operations), each with the start of its window. They
     /// accompany the metric's value.
     Windows(Vec<(SimTime, Totals)>),
+    /// The value of a [`Rate`](super::Rate) while the workload ran. It accompanies the metric's value
+    /// since the start of the run, and replaces it unless a time window is stated.
+    Rate(WorkloadRate),
 }
 
 impl Measurement {
@@ -224,7 +227,7 @@ impl Measurement {
     }
 
     /// Returns the average rate per second over the whole run, or `None` if the run took no time or
-    /// the count is too large.
+    /// the count is too large. Use a [`Rate`](super::Rate) for the rate of a workload.
     #[must_use]
     pub fn per_second(name: &'static str, count: u64, end: &RunEnd) -> Option<Measurement> {
         let numerator = count.checked_mul(SimDuration::from_secs(1).as_nanos())?;

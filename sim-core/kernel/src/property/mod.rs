@@ -15,7 +15,7 @@
 //! * [`FailurePattern`] tracks which nodes are correct and which are Byzantine.
 //! * [`CheckResult::held`] reports that a safety property held, and [`Violation::new`] reports a
 //!   violation.
-//! * [`Operations`] measures latencies and ratios.
+//! * [`Operations`] measures latencies and ratios, and [`Rate`] throughput and utilization.
 //! * [`Ignored`] keeps event numbers and times out of the logical state.
 //! * [`Adapted`] runs a checker on a port other than the one it was written for.
 
@@ -32,6 +32,7 @@ mod node_set;
 mod observation;
 mod operations;
 mod quiescence;
+mod rate;
 mod result;
 mod run_end;
 mod safety;
@@ -55,6 +56,7 @@ pub use metric::{MeasuredValue, Measurement, Metric, MetricKind, MetricUnit, Win
 pub use observation::{CrashKind, Delayer, Observation};
 pub use operations::Operations;
 pub use quiescence::Quiescence;
+pub use rate::{Rate, WorkloadRate};
 pub use result::{Caveat, CheckResult, Deadline, Description, Violation, ViolationKind, Wait};
 pub use run_end::RunEnd;
 pub use safety::{Context, always};

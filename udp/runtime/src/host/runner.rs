@@ -79,7 +79,8 @@ pub(super) fn setup(nodes: u32) -> Setup {
     // A reliable link splits a larger message.
     setup.network.mtu = Some(DEFAULT_MTU);
     setup.limits = Limits {
-        awaits_workload: false,
+        awaits_inputs: false,
+        event_budget: u64::MAX,
         max_time: SimDuration::from_nanos(u64::MAX / 2),
         stop_when_idle: false,
         max_events: u64::MAX,

@@ -32,8 +32,7 @@ pub(super) fn split(
     let idle = without_workload(variation);
     let stop = SimTime::ZERO.after(scenario.stop.at).max(outcome.end_time);
     // The run without the workload must be as long as the one that has awaited it.
-    let extended =
-        scenario.awaits_workload().then(|| scenario.ending_at(stop.since(SimTime::ZERO)));
+    let extended = scenario.awaits_inputs().then(|| scenario.ending_at(stop.since(SimTime::ZERO)));
     let scenario = extended.as_ref().unwrap_or(scenario);
     let without = Timeline::record(scenario, &idle, &sample_times(stop))?;
     let background = without.traffic[without.traffic.len() - 1];

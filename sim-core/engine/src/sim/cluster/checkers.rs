@@ -36,11 +36,16 @@ pub trait Checkers {
     /// Opens no further obligations after the stop time `at`.
     fn stop_opening(&mut self, at: SimTime);
 
+    /// Makes a copy of each ledger, which [`Checkers::stop_opening`] does not affect. Only the
+    /// violations of such a copy count, so a late obligation never leaves a verdict undecided.
+    fn watch_late_obligations(&mut self);
+
     /// Replaces the verdict of each property that was open at the stop time, as if the run ended
     /// now.
     fn update_verdicts(&mut self, end: &RunEnd, verdicts: &mut [PropertyVerdict]);
 
-    /// Adds the verdicts on safety, which cover every event.
+    /// Adds the verdicts on safety, which cover every event, and the violations of late
+    /// obligations.
     fn conclude_safety(&mut self, end: &RunEnd, verdicts: &mut [PropertyVerdict]);
 
     /// Reports that the system has become active or inactive. Returns whether a checker needs that.
@@ -107,6 +112,8 @@ struct CheckerEntry<P: Port> {
     /// Whether the property has a time limit.
     has_limit: bool,
     violation: Option<(Moment, Violation)>,
+    /// See [`Checkers::watch_late_obligations`].
+    late_copy: Option<Box<dyn Property<P>>>,
 }
 
 enum Check<P: Port> {
@@ -164,7 +171,7 @@ impl<P: Port> TypedCheckers<P> {
     }
 
     fn add(&mut self, check: Check<P>, has_limit: bool) {
-        self.entries.push(CheckerEntry { check, has_limit, violation: None });
+        self.entries.push(CheckerEntry { check, has_limit, violation: None, late_copy: None });
     }
 
     fn fork(&self) -> Self {
@@ -174,6 +181,7 @@ impl<P: Port> TypedCheckers<P> {
                 check: entry.check.clone(),
                 has_limit: entry.has_limit,
                 violation: entry.violation.clone(),
+                late_copy: None,
             });
         }
         TypedCheckers {
@@ -192,6 +200,7 @@ impl<P: Port> TypedCheckers<P> {
                 Check::Invariant(monitor) => monitor.states = 0,
             }
             entry.violation = None;
+            entry.late_copy = None;
         }
     }
 
@@ -209,6 +218,10 @@ impl<P: Port> TypedCheckers<P> {
             if let (Check::Property { property, .. }, None) = (&mut entry.check, &entry.violation) {
                 self.activity.set(index + 1);
                 if let Err(violation) = property.observe(moment, observation) {
+                    entry.violation = Some((moment, violation));
+                } else if let Some(copy) = &mut entry.late_copy
+                    && let Err(violation) = copy.observe(moment, observation)
+                {
                     entry.violation = Some((moment, violation));
                 }
             }
@@ -288,6 +301,13 @@ impl<P: Port> CheckerEntry<P> {
         };
         PropertyVerdict { is_open: self.has_limit && awaits_deadline(&verdict), ..verdict }
     }
+
+    /// Returns the verdict of the late copy, if that is a violation.
+    fn late_violation(&mut self, end: &RunEnd) -> Option<PropertyVerdict> {
+        let verdict = PropertyVerdict::from_property(&mut **self.late_copy.as_mut()?, end);
+        let is_violated = matches!(verdict.result, CheckResult::Violated(_));
+        is_violated.then_some(PropertyVerdict { is_continued: true, ..verdict })
+    }
 }
 
 impl<P: Port> Checkers for TypedCheckers<P> {
@@ -339,6 +359,19 @@ impl<P: Port> Checkers for TypedCheckers<P> {
         }
     }
 
+    fn watch_late_obligations(&mut self) {
+        for entry in self.entries.iter_mut().take(self.first_metric_index) {
+            // The obligation of `quiescent` stays open for as long as the system is active.
+            if let Check::Property { property, .. } = &mut entry.check
+                && entry.has_limit
+                && property.judge().is_some()
+                && property.quiescence().is_none()
+            {
+                entry.late_copy = Some(property.fork());
+            }
+        }
+    }
+
     fn update_verdicts(&mut self, end: &RunEnd, verdicts: &mut [PropertyVerdict]) {
         for (entry, verdict) in self.entries.iter_mut().zip(verdicts) {
             if verdict.is_open || verdict.is_continued {
@@ -350,11 +383,13 @@ impl<P: Port> Checkers for TypedCheckers<P> {
     fn conclude_safety(&mut self, end: &RunEnd, verdicts: &mut [PropertyVerdict]) {
         for (index, verdict) in verdicts.iter_mut().enumerate() {
             self.activity.set(index + 1);
+            let is_violated = matches!(verdict.result, CheckResult::Violated(_));
             // A liveness property can also have a safety part.
-            let has_new_violation = self.entries[index].violation.is_some()
-                && !matches!(verdict.result, CheckResult::Violated(_));
+            let has_new_violation = self.entries[index].violation.is_some() && !is_violated;
             if self.is_safety(index) || has_new_violation {
                 *verdict = self.entries[index].verdict(end);
+            } else if !is_violated && let Some(late) = self.entries[index].late_violation(end) {
+                *verdict = late;
             }
         }
         self.activity.set(0);

@@ -18,6 +18,7 @@ use crate::sim::event_log::EventKind;
 use crate::sim::ids::{EventCause, IndicationSlot, TimerSlot};
 use crate::sim::processes::flags::NodeFlags;
 use crate::sim::real_time::UnreleasedIndication;
+use crate::sim::recurrence::Arming;
 use crate::sim::samples::RecordedSample;
 use crate::sim::schedule::ScheduledEvent;
 use crate::sim::timers::ArmedTimer;
@@ -250,9 +251,12 @@ impl AnyEngine<'_> {
         let cluster = &self.cluster;
         let nodes = self.processes.len();
         let is_same_timer = |other| cluster.values().is_same_timer(slot, other);
-        self.timers.arm((node, nodes), slot, armed, is_same_timer);
+        let replaces = self.timers.arm((node, nodes), slot, armed, is_same_timer);
         if self.has_environment_links() && self.cluster.values().is_link_timer(slot) {
             self.timers.assign_to_link(slot);
+        } else {
+            let arming = Arming { hash, cause: cause.event, duration, replaces };
+            self.timers.assign_to_protocol(slot, self.firings.recurrence(node, arming));
         }
         self.scheduler.push(at, node, ScheduledEvent::Timer(slot));
     }

@@ -57,6 +57,17 @@ impl Schedule {
         Some(end.min(self.latest_end()))
     }
 
+    /// Returns the last time at which an activation starts or ends, if the first one starts at
+    /// `first`. Of an endless series, only that start counts.
+    #[must_use]
+    pub fn last_change(&self, first: SimTime) -> SimTime {
+        if self.is_endless() {
+            return first;
+        }
+        let last_start = self.repetition.map_or(first, |series| series.last_time(first));
+        self.end_of(last_start).map_or(last_start, |end| end.max(last_start))
+    }
+
     /// Returns the time at which any activation is cut short, and from which none starts.
     fn latest_end(&self) -> SimTime {
         let until = match self.duration {
@@ -168,4 +179,17 @@ pub struct Repetition {
     pub until: Option<SimDuration>,
     /// The maximum number of activations.
     pub count: Option<u64>,
+}
+
+impl Repetition {
+    /// Returns the last time of a series that starts at `first`. An endless series has only that
+    /// time.
+    #[must_use]
+    pub fn last_time(self, first: SimTime) -> SimTime {
+        let period = self.every.as_nanos().max(1);
+        let periods_until =
+            |end: SimDuration| end.as_nanos().saturating_sub(first.as_nanos()).div_ceil(period);
+        let count = self.until.map(periods_until).into_iter().chain(self.count).min();
+        first.after(self.every.saturating_mul(count.unwrap_or(1).saturating_sub(1)))
+    }
 }
