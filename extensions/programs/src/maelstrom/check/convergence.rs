@@ -4,8 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use kernel::id::NodeId;
 use kernel::property::{
-    CheckResult, Description, Ledger, Liveness, Observation, Operations, Sample, Source, Unmet,
-    Violation,
+    CheckResult, Description, Ledger, Liveness, Observation, Source, Unmet, Violation,
 };
 use kernel::summary::{node_list, pluralize};
 
@@ -19,20 +18,12 @@ use crate::maelstrom::{MaelstromPort, Operation, Reply};
 const ENUMERATED_MAX: usize = 16;
 
 /// Returns the successful reads, in the order of their completions.
-fn reads(history: &History) -> impl DoubleEndedIterator<Item = &Call> + Clone {
+pub fn reads(history: &History) -> impl DoubleEndedIterator<Item = &Call> + Clone {
     history.completed().filter(|call| call.operation == Operation::Read && call.reply().is_some())
 }
 
-/// Returns the workload's acknowledged broadcasts with their messages, in the order of their
-/// completions.
-fn broadcasts(history: &History) -> impl Iterator<Item = (&Call, i64)> {
-    history.workload().filter_map(|call| match (&call.operation, call.reply()) {
-        (Operation::Broadcast(message), Some(_)) => Some((call, *message)),
-        _ => None,
-    })
-}
-
-fn contains(read: &Call, message: i64) -> bool {
+/// Returns whether a read has returned a message.
+pub fn contains(read: &Call, message: i64) -> bool {
     matches!(
         read.reply(),
         Some(Reply::Elements(elements)) if elements.binary_search(&message).is_ok()
@@ -333,22 +324,5 @@ fn check_counter(
         _ if min == max => Err(min.to_string()),
         (_, Some(sums)) => Err(format!("one of {} values from {min} to {max}", sums.len())),
         _ => Err(format!("from {min} to {max}")),
-    }
-}
-
-/// Records, for each acknowledged broadcast, the time until the start of the last read that missed
-/// it. A broadcast fails if the last read of some node missed it.
-pub fn record_stable_latencies(history: &History, table: &mut Operations<()>) {
-    let last_reads: BTreeMap<_, _> =
-        reads(history).filter(|it| history.is_running(it.node)).map(|it| (it.node, it)).collect();
-    for (update, message) in broadcasts(history) {
-        let is_lost = last_reads
-            .values()
-            .any(|read| read.invoked.event > update.end().event && !contains(read, message));
-        let sample = if is_lost { Sample::Failed } else { Sample::Elapsed };
-        let stale = reads(history).filter(|read| !contains(read, message));
-        let last =
-            stale.map(|read| read.invoked).chain([update.end()]).max_by_key(|moment| moment.event);
-        table.record(update.end().at, last.unwrap_or(update.end()), [sample]);
     }
 }

@@ -12,6 +12,9 @@ mod linearizability;
 mod liveness_tests;
 #[cfg(test)]
 mod recovery_tests;
+mod stable_latency;
+#[cfg(test)]
+mod stable_latency_tests;
 #[cfg(test)]
 mod tests;
 mod transactions;
@@ -178,7 +181,8 @@ pub const METRICS: MetricSpec<MaelstromPort> = MetricSpec {
         Metric::durations("operation_latency", "time from a request to its successful response"),
         Metric::durations(
             "stable_latency",
-            "time from the acknowledgment of a broadcast to the last read that missed it",
+            "time from the first acknowledgment or read of a message to the start of the last read \
+             that missed it, as in Jepsen",
         )
         .with_windowing(Windowing::WholeRun),
     ],
@@ -348,7 +352,7 @@ impl Property<MaelstromPort> for HistoryMetrics {
             let latency = if call.is_served() { Sample::Elapsed } else { Sample::Failed };
             calls.record(call.invoked.at, call.end(), [latency, Sample::of(call.is_served())]);
         }
-        convergence::record_stable_latencies(history, &mut broadcasts);
+        stable_latency::record(history, &mut broadcasts);
         let mut measurements = vec![Measurement::count("operations", history.calls.len() as u64)];
         let open =
             history.calls.iter().filter(|it| it.completion.is_none() && it.attempt.is_none());

@@ -38,7 +38,11 @@ pub(super) struct Run<'a> {
 impl Run<'_> {
     /// Passes on the observations up to the second `end`. A fault precedes the operations of its
     /// second.
-    fn replay(self, end: u64, mut observer: impl FnMut(Moment, &Observation<'_, MaelstromPort>)) {
+    pub fn replay(
+        self,
+        end: u64,
+        mut observer: impl FnMut(Moment, &Observation<'_, MaelstromPort>),
+    ) {
         let mut events = Vec::from_iter(self.faults.iter().zip(0..).map(|(it, i)| (it.0, None, i)));
         for (index, (_, (start, end), ..)) in self.entries.iter().enumerate() {
             events.extend([(*start, Some(false), index), (*end, Some(true), index)]);
