@@ -74,12 +74,16 @@ pub enum LostChange {
     Writes(u64),
     /// Stores to this many mapped pages.
     Stores(u64),
+    /// A truncation or an extension.
+    Resize,
     /// The creation of the directory entry.
     Creation,
     /// The removal of the directory entry.
     Removal,
     /// A rename from this path.
     Rename(PathBuf),
+    /// An exchange with the entry at this path.
+    Exchange(PathBuf),
 }
 
 impl fmt::Display for Loss {
@@ -92,6 +96,10 @@ impl fmt::Display for Loss {
             }
             LostChange::Stores(count) => {
                 write!(f, "{path} lost the unsynced stores to {count} mapped page{}", plural(count))
+            }
+            LostChange::Resize => write!(f, "the unsynced change of the size of {path} was undone"),
+            LostChange::Exchange(other) => {
+                write!(f, "the unsynced exchange of {} and {path} was undone", other.display())
             }
             LostChange::Creation => write!(f, "the unsynced creation of {path} was undone"),
             LostChange::Removal => write!(f, "the unsynced removal of {path} was undone"),

@@ -57,7 +57,7 @@ impl Transfer {
         let plain = |buffers| Transfer { buffers, ..Transfer::default() };
         match number {
             SYS_read | SYS_write | SYS_pwrite64 => plain(vec![[second, third]]),
-            SYS_readv | SYS_writev | SYS_pwritev => plain(vector(second, third)),
+            SYS_readv | SYS_writev | SYS_pwritev | SYS_pwritev2 => plain(vector(second, third)),
             SYS_recvfrom | SYS_sendto => Transfer {
                 flags: fourth as c_int,
                 peer: [fifth, sixth],

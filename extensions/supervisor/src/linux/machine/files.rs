@@ -1,14 +1,15 @@
 //! The system calls on a machine's files.
 
+use std::io;
 use std::mem::offset_of;
 
 use libc::*;
 use rand_chacha::rand_core::Rng;
-use rustix::fs::{Stat, fcntl_getfl, fstat, tell};
+use rustix::fs::{Stat, fcntl_getfl, fstat};
 
+use super::Machine;
 use super::journal::Target;
 use super::root::PROC_FILES;
-use super::{FileId, Machine, PageCache};
 use crate::START_OF_RUN;
 use crate::linux::Supervisor;
 use crate::linux::durations::{MILLISECOND, SECOND};
@@ -26,11 +27,15 @@ const STABLE_ENTRIES: [&str; 9] =
 impl Machine {
     /// Handles the calls that do not change or wait for an open file.
     pub(in crate::linux) fn call(&self, thread: &Thread, now: u64, wall: u64) -> Option<Outcome> {
-        let (number, [first, second, third, ..]) = thread.call();
+        let (number, [first, second, third, fourth, ..]) = thread.call();
         Some(match number {
             SYS_socket => self.network().create_socket(thread),
-            SYS_open => self.open(thread, 0, now, wall),
-            SYS_openat => self.open(thread, 1, now, wall),
+            SYS_creat => {
+                let flags = (O_CREAT | O_WRONLY | O_TRUNC) as u64;
+                self.open(thread, [AT_FDCWD as u64, first, flags, second], now, wall)
+            }
+            SYS_open => self.open(thread, [AT_FDCWD as u64, first, second, third], now, wall),
+            SYS_openat => self.open(thread, [first, second, third, fourth], now, wall),
             SYS_stat | SYS_lstat | SYS_fstat => self.stat(thread, second),
             SYS_newfstatat => self.stat(thread, third),
             // Programs fall back to the older calls.
@@ -51,15 +56,7 @@ impl Machine {
                 self.cache().sync_all();
                 Outcome::Return(0)
             }
-            SYS_truncate | SYS_creat => {
-                // The directory entry of `creat` is not recorded.
-                if number == SYS_creat {
-                    self.cache().journal.commit();
-                }
-                self.change_file(thread, [AT_FDCWD as u64, first], |cache, file| {
-                    cache.truncate(file, wall)
-                })
-            }
+            SYS_truncate => self.truncate_path(thread, now, wall),
             SYS_mknod | SYS_mknodat => {
                 self.0.has_fifos.set(true);
                 Outcome::Execute
@@ -72,21 +69,18 @@ impl Machine {
                     UTIME_NOW => Some(wall),
                     _ => Some(seconds.saturating_mul(SECOND).saturating_add(fraction)),
                 };
-                self.change_file(thread, [first, second], |cache, file| {
-                    cache.modified.extend(time.map(|it| (file, it)))
-                })
+                self.set_modified(thread, [first, second], time)
             }
             _ => return None,
         })
     }
 
-    /// Executes a call, and passes its file to `update`. With a null path, the file is
-    /// the descriptor itself.
-    fn change_file(
+    /// Executes `utimensat`. With a null path, the file is the descriptor itself.
+    fn set_modified(
         &self,
         thread: &Thread,
         [descriptor, path]: [u64; 2],
-        update: impl FnOnce(&mut PageCache, FileId),
+        time: Option<u64>,
     ) -> Outcome {
         let result = thread.execute();
         let found = match path {
@@ -98,24 +92,24 @@ impl Machine {
             && found == 0
             && let Some(file) = self.file_id(device, inode)
         {
-            update(&mut self.cache(), file);
+            self.cache().modified.extend(time.map(|time| (file, time)));
         }
         Outcome::Return(result)
     }
 
-    /// Handles an `open` whose path is the argument at `index`.
-    fn open(&self, thread: &Thread, index: usize, now: u64, wall: u64) -> Outcome {
-        let (number, mut arguments) = thread.call();
-        let bytes = thread.id.read(arguments[index], 64);
+    /// Handles any kind of `open`, given the equivalent arguments of `openat`.
+    fn open(&self, thread: &Thread, arguments: [u64; 4], now: u64, wall: u64) -> Outcome {
+        let [directory, address, flags, mode] = arguments;
+        let bytes = thread.id.read(address, 64);
         let path = bytes.split(|it| *it == 0).next().and_then(|it| str::from_utf8(it).ok());
         if let Some(path) = path.and_then(|it| it.strip_prefix("/proc/")) {
-            let (directory, entry) = path.split_once('/').unwrap_or((path, ""));
-            let is_process = directory.ends_with("self") || directory.parse::<u32>().is_ok();
-            let is_read_only = arguments[index + 1] as c_int & O_ACCMODE == O_RDONLY;
-            let mut redirect = |target: &str| {
-                arguments[index] = thread.scratch();
+            let (process, entry) = path.split_once('/').unwrap_or((path, ""));
+            let is_process = process.ends_with("self") || process.parse::<u32>().is_ok();
+            let is_read_only = flags as c_int & O_ACCMODE == O_RDONLY;
+            let redirect = |target: &str| {
+                let arguments = [directory, thread.scratch(), flags, mode];
                 thread.id.write(thread.scratch(), format!("{target}\0").as_bytes());
-                Outcome::Return(thread.execute_instead(number, &arguments))
+                Outcome::Return(thread.execute_instead(SYS_openat, &arguments))
             };
             // `pthread_setname_np` must succeed, although `/proc` is read-only.
             let parts = Vec::from_iter(entry.split('/'));
@@ -123,11 +117,11 @@ impl Machine {
             if is_process && is_name && !is_read_only {
                 return redirect("/dev/null");
             }
-            if is_process
-                && (STABLE_ENTRIES.contains(&entry)
-                    || entry.starts_with("fd/")
-                    || entry.ends_with("/comm"))
-            {
+            if is_process && entry.starts_with("fd/") {
+                // This path cannot create a file.
+                return self.open_for_change(thread, arguments, None, now, wall);
+            }
+            if is_process && (STABLE_ENTRIES.contains(&entry) || entry.ends_with("/comm")) {
                 return Outcome::Execute;
             }
             let path = if is_process { &format!("self/{entry}") } else { path };
@@ -137,31 +131,50 @@ impl Machine {
             return redirect(&format!("/.proc/{position}"));
         }
 
-        let flags = arguments[index + 1] as c_int;
-        let directory = if index == 0 { AT_FDCWD as u64 } else { arguments[0] };
         let target =
-            (flags & O_CREAT != 0).then(|| self.locate(thread, [directory, arguments[index]]));
-        if flags & (O_CREAT | O_TRUNC) != 0
-            && let Some(Ok(status)) = thread.file(thread.execute().cast_unsigned()).map(fstat)
-            && let Some(file) = self.file_id(status.st_dev, status.st_ino)
-            && status.st_size == 0
+            (flags as c_int & O_CREAT != 0).then(|| self.locate(thread, [directory, address]));
+        self.open_for_change(thread, arguments, target, now, wall)
+    }
+
+    /// Handles an `openat` if it truncates a file, or if it may create the entry `target`.
+    fn open_for_change(
+        &self,
+        thread: &Thread,
+        [directory, address, flags, mode]: [u64; 4],
+        target: Option<io::Result<Target>>,
+        now: u64,
+        wall: u64,
+    ) -> Outcome {
+        let truncates = flags as c_int & (O_TRUNC | O_PATH) == O_TRUNC;
+        if !truncates && target.is_none() {
+            return Outcome::Execute;
+        }
+        // The kernel would discard the contents before they are in the undo log.
+        let flags = flags & !(O_TRUNC as u64);
+        let result = thread.execute_instead(SYS_openat, &[directory, address, flags, mode]);
+        let Some(file) = thread.file(result.cast_unsigned()) else {
+            return Outcome::Return(result);
+        };
+        if let Ok(status) = fstat(&file)
+            && let Some(id) = self.file_id(status.st_dev, status.st_ino)
+            && (truncates || status.st_size == 0)
         {
-            self.cache().truncate(file, wall);
-            if let Some(Ok(target @ Target { inode: None, .. })) = &target {
-                self.touch_directory(target, wall);
-            }
-            if let Some(target) = target
-                && file.is_on_disk()
-            {
-                match target {
-                    Ok(target) if target.inode.is_none() => self.record_creation(target, now),
-                    Ok(Target { inode, .. }) if inode == Some(status.st_ino) => (),
-                    // The path may lead through a symbolic link.
-                    _ => self.cache().journal.commit(),
+            self.cache().modified.insert(id, wall);
+            match target {
+                Some(Ok(target)) if target.inode.is_none() => {
+                    self.touch_directory(&target, wall);
+                    self.record_creation(target, now);
                 }
+                Some(Ok(target)) if target.inode == Some(status.st_ino) => (),
+                // The file may have been created through a symbolic link.
+                Some(_) if id.is_on_disk() && status.st_size == 0 => self.cache().journal.commit(),
+                _ => (),
             }
         }
-        Outcome::Execute
+        if truncates {
+            self.truncate_opened(&file, now);
+        }
+        Outcome::Return(result)
     }
 
     /// Replaces the parts of a file's status that differ between runs.
@@ -205,7 +218,7 @@ impl Supervisor {
         file: &Descriptor,
         status: &Stat,
     ) -> Option<Outcome> {
-        let (number, [_, second, third, fourth, ..]) = thread.call();
+        let (number, [_, _, third, ..]) = thread.call();
         let id = machine.file_id(status.st_dev, status.st_ino)?;
         if !id.is_on_disk() {
             if !is_read(number) && !matches!(number, SYS_mmap | SYS_fsync | SYS_fdatasync) {
@@ -224,59 +237,22 @@ impl Supervisor {
         if is_read(number) {
             return None;
         }
-        let mut cache = machine.cache();
-        let inode = status.st_ino;
-        let size = status.st_size.cast_unsigned();
         let flags = fcntl_getfl(file).ok()?.bits().cast_signed();
         match number {
             SYS_fsync | SYS_fdatasync => {
-                return Some(self.wait_for_disk(State::Syncing(inode, cache.writes)));
+                Some(self.wait_for_disk(State::Syncing(status.st_ino, machine.cache().writes)))
             }
-            _ if flags & O_ACCMODE == O_RDONLY => return None,
-            SYS_mmap if third as c_int & (PROT_READ | PROT_WRITE) == PROT_READ => return None,
+            _ if flags & O_ACCMODE == O_RDONLY => None,
+            SYS_mmap if third as c_int & (PROT_READ | PROT_WRITE) == PROT_READ => None,
             SYS_mmap => {
-                cache.map(file, inode, self.now);
-                return None;
+                machine.cache().map(file, status.st_ino, self.now);
+                None
             }
-            _ => _ = cache.modified.insert(id, self.clock(CLOCK_REALTIME)),
-        }
-        let is_write = matches!(number, SYS_write | SYS_writev | SYS_pwrite64 | SYS_pwritev);
-        match (number, second as c_int) {
-            _ if is_write && flags & O_DSYNC != 0 => {
-                thread.execute();
-                cache.persist(inode, u64::MAX);
-                return Some(self.wait_for_disk(State::Throttled));
-            }
-            _ if is_write => {
-                let offset = match number {
-                    _ if flags & O_APPEND != 0 => size,
-                    SYS_pwrite64 | SYS_pwritev => fourth,
-                    _ => tell(file).ok()?,
-                };
-                // After an error, the file counts as written back.
-                let _ = cache.record(file, offset, Transfer::of(thread).length(), self.now);
-            }
-            // Preallocated blocks would occupy real memory.
-            (SYS_fallocate, FALLOC_FL_KEEP_SIZE) => return Some(Outcome::Return(0)),
-            (SYS_fallocate, 0) => {
-                return cache
-                    .extend(file, inode, size.max(third.saturating_add(fourth)))
-                    .ok()
-                    .map(|()| Outcome::Return(0));
-            }
-            (SYS_ftruncate, _) if second == size => (),
-            (SYS_ftruncate, _) if second > size => _ = cache.extend(file, inode, second),
-            // These two can block, so the kernel executes them later.
-            (SYS_splice | SYS_sendfile, _) => cache.persist(inode, u64::MAX),
-            // The change is durable at once, and so are the earlier changes of the file and its
-            // names.
             _ => {
-                thread.execute();
-                cache.persist(inode, u64::MAX);
-                return Some(Outcome::Execute);
+                machine.cache().modified.insert(id, self.clock(CLOCK_REALTIME));
+                self.write_call(machine, thread, file, status, flags)
             }
         }
-        None
     }
 
     /// Handles an `msync` within one mapping. It syncs the whole file.
@@ -311,7 +287,7 @@ impl Supervisor {
         Some(self.wait_for_disk(State::Syncing(inode, end)))
     }
 
-    fn wait_for_disk(&mut self, state: State) -> Outcome {
+    pub(super) fn wait_for_disk(&mut self, state: State) -> Outcome {
         self.syncs += 1;
         let time = SYNC_TIME.start + self.entropy.next_u64() % (SYNC_TIME.end - SYNC_TIME.start);
         Outcome::Block(state, Some(time.saturating_add(self.sync_delay)))

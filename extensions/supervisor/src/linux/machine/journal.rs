@@ -20,7 +20,7 @@ use std::os::unix::fs::{FileTypeExt, MetadataExt, symlink};
 use std::path::{Path, PathBuf};
 
 use libc::*;
-use rustix::fs::{AtFlags, CWD, linkat};
+use rustix::fs::{AtFlags, CWD, RenameFlags, linkat, renameat_with};
 
 use super::tree::{Entry, copy_file, machine_path};
 use super::{Machine, path_of};
@@ -127,6 +127,10 @@ impl Operation {
         let entry = Entry::find(root, &self.loss.path)?;
         match &self.loss.change {
             LostChange::Rename(from) => fs::rename(&entry.path, &Entry::find(root, from)?.path)?,
+            LostChange::Exchange(other) => {
+                let other = Entry::find(root, other)?;
+                renameat_with(CWD, &entry.path, CWD, &other.path, RenameFlags::EXCHANGE)?
+            }
             // A directory can still contain sockets, whose creation is not recorded.
             LostChange::Creation if entry.metadata()?.is_dir() => fs::remove_dir_all(&entry.path)?,
             LostChange::Creation => fs::remove_file(&entry.path)?,
@@ -178,15 +182,21 @@ impl Machine {
         };
         let source = source.map(|it| self.locate(thread, it)).transpose();
         let target = self.locate(thread, target);
-        let is_plain = number != SYS_renameat2 || fifth as c_uint & !RENAME_NOREPLACE == 0;
+        let flags = if number == SYS_renameat2 { fifth as c_uint } else { 0 };
         let before = source.and_then(|source| target.and_then(|it| Ok((source, it.save()?, it))));
         if thread.execute() == 0 {
             if let Ok((source, _, target)) = &before {
                 source.iter().chain([target]).for_each(|it| self.touch_directory(it, wall));
             }
             match before.ok() {
-                Some((source, replaced, target)) if is_plain => {
-                    self.record(change, source, target, replaced, now)
+                Some((Some(source), _, target)) if flags == RENAME_EXCHANGE => {
+                    let change = LostChange::Exchange(source.path.clone());
+                    self.record(change, Some(source), target, None, now)
+                }
+                Some((source, replaced, target)) if flags & !RENAME_NOREPLACE == 0 => {
+                    let rename =
+                        source.as_ref().map(|source| LostChange::Rename(source.path.clone()));
+                    self.record(rename.unwrap_or(change), source, target, replaced, now)
                 }
                 _ => self.cache().journal.commit(),
             }
@@ -236,7 +246,7 @@ impl Machine {
         self.record(LostChange::Creation, None, target, None, now);
     }
 
-    /// Records a call that has succeeded. If there is a `source`, it is a rename.
+    /// Records a call that has succeeded. If there is a `source`, it is a rename or an exchange.
     fn record(
         &self,
         change: LostChange,
@@ -259,10 +269,7 @@ impl Machine {
             .map(|it| it.ino())
             .chain(target.inode)
             .collect();
-        let loss = Loss {
-            path: target.path,
-            change: source.map_or(change, |it| LostChange::Rename(it.path)),
-        };
+        let loss = Loss { path: target.path, change };
         let number = cache.writes;
         cache.writes += 1;
         if cache.journal.0.len() == OPERATIONS_MAX {

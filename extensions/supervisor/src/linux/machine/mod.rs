@@ -9,7 +9,9 @@ mod page_cache;
 mod root;
 mod sockets;
 mod tree;
+mod undo;
 mod unix_sockets;
+mod writes;
 
 use std::cell::{Cell, RefCell, RefMut};
 use std::collections::BTreeMap;

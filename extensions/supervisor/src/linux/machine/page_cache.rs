@@ -1,15 +1,15 @@
 //! The writes that a power loss can undo.
 //!
-//! Files are real, and an undo log holds the bytes that each unsynced write replaced. A kernel may
-//! write a file back at any time, so forgetting a log is always a legal outcome. Every change that
-//! the log cannot represent does that.
+//! Files are real, and an undo log holds the bytes that each unsynced change replaced. A kernel may
+//! write a file back at any time, so forgetting a log is always a legal outcome. That bounds the
+//! memory of the logs.
 //!
 //! Stores to a mapped file are invisible, so such a file has a copy of its durable contents
 //! instead. The kernel writes mapped pages back independently and at any time, and only `msync` or
 //! `fsync` waits for that (`mmap(2)`, `msync(2)`).
 
-use std::collections::{BTreeMap, VecDeque};
-use std::fs::File;
+use std::collections::BTreeMap;
+use std::fs::{self, File};
 use std::io;
 use std::os::unix::fs::{FileExt, MetadataExt, PermissionsExt};
 
@@ -18,8 +18,8 @@ use rand_chacha::rand_core::Rng;
 use super::journal::Journal;
 use super::path_of;
 use super::tree::machine_path;
+use super::undo::{Change, UndoLog};
 use crate::linux::durations::SECOND;
-use crate::linux::io::TRANSFER_MAX;
 use crate::{Loss, LostChange};
 
 /// The age at which Linux starts to write dirty data back (`vm.dirty_expire_centisecs`).
@@ -27,8 +27,6 @@ const DIRTY_EXPIRY: u64 = 30 * SECOND;
 /// The numbers of dirty files, and of dirty bytes in one file, that start an early writeback.
 const DIRTY_FILES_MAX: usize = 128;
 const DIRTY_BYTES_MAX: u64 = 256 << 20;
-/// The number of bytes that a disk writes atomically.
-const SECTOR: u64 = 512;
 const PAGE: usize = 4_096;
 /// The size of the largest mapped file whose stores can be lost. Each sync copies the file.
 const MAPPED_BYTES_MAX: u64 = 64 << 20;
@@ -56,7 +54,7 @@ impl FileId {
 #[derive(Default)]
 pub struct PageCache {
     /// The files with unsynced writes, by inode.
-    dirty: BTreeMap<u64, DirtyFile>,
+    dirty: BTreeMap<u64, UndoLog>,
     /// The files that have been mapped for writing.
     mapped: BTreeMap<u64, MappedFile>,
     pub journal: Journal,
@@ -70,10 +68,10 @@ pub struct PageCache {
     pub writes: u64,
 }
 
-struct DirtyFile {
-    file: File,
-    log: VecDeque<Undo>,
-    bytes: u64,
+/// The identity of a change in an undo log.
+pub struct Recorded {
+    inode: u64,
+    number: u64,
 }
 
 struct MappedFile {
@@ -94,18 +92,31 @@ impl MappedFile {
         self.file.read_exact_at(&mut bytes, 0).ok().map(|()| bytes)
     }
 
-    /// Restores the changed pages that `is_lost` selects, and returns their number.
-    fn revert(self, mut is_lost: impl FnMut() -> bool) -> io::Result<(File, u64)> {
-        let mut count = 0;
-        let (current, mut durable) = self.read().zip(self.durable).unwrap_or_default();
+    /// Restores random changed pages, and perhaps the size. `below` returns a random number below
+    /// its argument.
+    fn lose(&self, below: &mut impl FnMut(u64) -> u64) -> io::Result<Vec<LostChange>> {
+        let loses_all = below(4) > 0;
+        let mut changes = Vec::new();
+        let (Some(mut current), Some(mut durable)) = (self.read(), self.durable.clone()) else {
+            return Ok(changes);
+        };
+        if current.len() != durable.len() && below(2) == 0 {
+            let removed = durable.get(current.len()..).unwrap_or_default();
+            self.file.write_all_at(removed, current.len() as u64)?;
+            self.file.set_len(durable.len() as u64)?;
+            current.truncate(durable.len());
+            changes.push(LostChange::Resize);
+        }
         durable.resize(current.len(), 0);
+        let mut count = 0;
         for (index, (old, new)) in durable.chunks(PAGE).zip(current.chunks(PAGE)).enumerate() {
-            if old != new && is_lost() {
+            if old != new && (loses_all || below(2) == 0) {
                 self.file.write_all_at(old, (index * PAGE) as u64)?;
                 count += 1;
             }
         }
-        Ok((self.file, count))
+        changes.extend((count > 0).then_some(LostChange::Stores(count)));
+        Ok(changes)
     }
 }
 
@@ -117,70 +128,56 @@ impl MappedFile {
 )]
 pub fn reopen(file: &File) -> io::Result<File> {
     let permissions = file.metadata()?.permissions();
-    file.set_permissions(PermissionsExt::from_mode(0o600))?;
-    let reopened = File::options().read(true).write(true).open(path_of(file));
-    file.set_permissions(permissions).and(reopened)
-}
-
-struct Undo {
-    number: u64,
-    time: u64,
-    offset: u64,
-    length: u64,
-    old_size: u64,
-    old_bytes: Vec<u8>,
+    let path = path_of(file);
+    fs::set_permissions(&path, PermissionsExt::from_mode(0o600))?;
+    let reopened = File::options().read(true).write(true).open(&path);
+    fs::set_permissions(&path, permissions).and(reopened)
 }
 
 impl PageCache {
-    /// Records a write before it is executed.
-    pub fn record(&mut self, file: &File, offset: u64, length: u64, time: u64) -> io::Result<()> {
-        let metadata = file.metadata()?;
-        let inode = metadata.ino();
-        let old_size = metadata.len();
-        let previous = self.dirty.remove(&inode).filter(|it| it.bytes < DIRTY_BYTES_MAX);
-        if length > TRANSFER_MAX || self.mapped.contains_key(&inode) {
-            return Ok(());
+    /// Records a change before it is executed. Returns `None` if it needs no entry in an undo log,
+    /// or if the file counts as written back because of its size or an error.
+    pub fn record(&mut self, file: &File, change: Change, time: u64) -> Option<Recorded> {
+        let metadata = file.metadata().ok()?;
+        let (inode, size) = (metadata.ino(), metadata.len());
+        if change == Change::Resize(size) || self.mapped.contains_key(&inode) {
+            return None;
         }
-        let mut dirty = match previous {
-            Some(dirty) => dirty,
-            None => DirtyFile { file: reopen(file)?, log: VecDeque::new(), bytes: 0 },
-        };
-        let mut old_bytes = vec![0; length.min(old_size.saturating_sub(offset)) as usize];
-        dirty.file.read_exact_at(&mut old_bytes, offset)?;
-        dirty.log.push_back(Undo {
-            number: self.writes,
-            time,
-            offset,
-            length,
-            old_size,
-            old_bytes,
-        });
-        dirty.bytes += length;
+        let previous = self.dirty.remove(&inode).filter(|log| log.bytes < DIRTY_BYTES_MAX);
+        if change.destroyed(size).1 > DIRTY_BYTES_MAX {
+            return None;
+        }
+        let mut log = previous.or_else(|| reopen(file).ok().map(UndoLog::new))?;
+        let number = self.writes;
+        log.push(change, size, number, time).ok()?;
         self.writes += 1;
         if self.dirty.len() == DIRTY_FILES_MAX {
             self.dirty.pop_first();
         }
-        self.dirty.insert(inode, dirty);
-        Ok(())
+        self.dirty.insert(inode, log);
+        Some(Recorded { inode, number })
     }
 
-    /// Extends a file durably. An earlier append that is lost then leaves zeros.
-    pub fn extend(&mut self, file: &File, inode: u64, size: u64) -> io::Result<()> {
-        file.set_len(size)?;
-        for undo in self.dirty.get_mut(&inode).into_iter().flat_map(|it| &mut it.log) {
-            undo.old_bytes.resize(undo.length as usize, 0);
-            undo.old_size = size;
+    /// Replaces the latest change by the part of it that was executed, if any.
+    pub fn revise(&mut self, Recorded { inode, number }: Recorded, executed: Option<Change>) {
+        if let Some(log) = self.dirty.get_mut(&inode) {
+            log.revise(number, executed);
         }
-        Ok(())
+        self.dirty.retain(|_, log| log.dirty_since().is_some());
     }
 
-    /// Starts to track a file that is mapped for writing.
+    /// Starts to track a file that is mapped for writing. Its earlier changes stay unsynced.
     pub fn map(&mut self, file: &File, inode: u64, time: u64) {
         if !self.mapped.contains_key(&inode)
             && let Ok(file) = reopen(file)
         {
-            self.mapped.insert(inode, MappedFile { file, durable: None, time });
-            self.sync(inode, u64::MAX);
+            let mut mapped = MappedFile { file, durable: None, time };
+            mapped.durable = mapped.read();
+            if let (Some(log), Some(durable)) = (self.dirty.remove(&inode), &mut mapped.durable) {
+                log.rewind(durable);
+                mapped.time = log.dirty_since().unwrap_or(time);
+            }
+            self.mapped.insert(inode, mapped);
         }
     }
 
@@ -199,24 +196,16 @@ impl PageCache {
         if let Some(mapped) = self.mapped.get_mut(&inode) {
             mapped.durable = mapped.read();
         }
-        if let Some(dirty) = self.dirty.get_mut(&inode) {
-            dirty.log.retain(|it| it.number >= end);
+        if let Some(log) = self.dirty.get_mut(&inode) {
+            log.sync(end);
         }
-        self.dirty.retain(|_, it| !it.log.is_empty());
+        self.dirty.retain(|_, log| log.dirty_since().is_some());
     }
 
     /// Completes a program's sync of a file or a directory.
     pub fn persist(&mut self, inode: u64, end: u64) {
         self.sync(inode, end);
         self.journal.sync(inode, end);
-    }
-
-    /// Records that a file has been created or truncated at this wall-clock time, which is durable.
-    pub fn truncate(&mut self, file: FileId, time: u64) {
-        self.modified.insert(file, time);
-        if file.is_on_disk() {
-            self.persist(file.inode, u64::MAX);
-        }
     }
 
     pub fn sync_all(&mut self) {
@@ -229,7 +218,7 @@ impl PageCache {
     /// writeback.
     pub fn write_back(&mut self, now: u64) -> Option<u64> {
         let has_expired = |time: u64| time + DIRTY_EXPIRY <= now;
-        self.dirty.retain(|_, it| !has_expired(it.log[0].time));
+        self.dirty.retain(|_, log| !log.dirty_since().is_some_and(has_expired));
         if self.journal.dirty_since().is_some_and(has_expired) {
             self.journal.commit();
         }
@@ -244,46 +233,33 @@ impl PageCache {
         let times = self
             .dirty
             .values()
-            .map(|it| it.log[0].time)
+            .filter_map(UndoLog::dirty_since)
             .chain(self.mapped.values().map(|it| it.time));
         times.chain(self.journal.dirty_since()).min().map(|it| it + DIRTY_EXPIRY)
     }
 
-    /// Undoes a random suffix of each file's unsynced writes, the stores to random pages, and a
-    /// random suffix of the directory operations. The first lost write may be torn at a sector
-    /// boundary.
+    /// Undoes a random suffix of each file's unsynced changes, the stores to random pages, and a
+    /// random suffix of the directory operations.
     pub fn lose_power(&mut self, root: &File, rng: &mut impl Rng) -> io::Result<Vec<Loss>> {
         let mut below = |bound: u64| rng.next_u64() % bound.max(1);
         let mut changed = Vec::new();
-        for DirtyFile { file, log, .. } in std::mem::take(&mut self.dirty).into_values() {
-            let kept = below(2) * below(log.len() as u64 + 1);
-            let mut bytes = 0;
-            for (index, undo) in log.iter().skip(kept as usize).enumerate().rev() {
-                let tear = undo.offset + u64::from(index == 0) * below(2) * below(undo.length);
-                let start = undo.offset.max(tear / SECTOR * SECTOR);
-                let prefix = start - undo.offset;
-                file.write_all_at(
-                    undo.old_bytes.get(prefix as usize..).unwrap_or_default(),
-                    start,
-                )?;
-                file.set_len(if prefix == 0 { undo.old_size } else { undo.old_size.max(start) })?;
-                bytes += undo.length - prefix;
-            }
-            changed.extend((bytes > 0).then_some((file, LostChange::Writes(bytes))));
+        for log in std::mem::take(&mut self.dirty).into_values() {
+            let changes = log.lose(&mut below)?;
+            changed.push((log.file, changes));
         }
         for mapped in std::mem::take(&mut self.mapped).into_values() {
-            let loses_all = below(4) > 0;
-            let (file, pages) = mapped.revert(|| loses_all || below(2) == 0)?;
-            changed.extend((pages > 0).then_some((file, LostChange::Stores(pages))));
+            let changes = mapped.lose(&mut below)?;
+            changed.push((mapped.file, changes));
         }
         let mut losses = Vec::new();
-        for (file, change) in changed {
+        for (file, changes) in changed {
             let metadata = file.metadata()?;
-            if metadata.nlink() > 0 {
-                losses.push((
-                    Loss { path: machine_path(root, &path_of(&file))?, change },
-                    Some(metadata.ino()),
-                ));
+            if metadata.nlink() == 0 {
+                continue;
+            }
+            for change in changes {
+                let path = machine_path(root, &path_of(&file))?;
+                losses.push((Loss { path, change }, Some(metadata.ino())));
             }
         }
         // Losing the files themselves would usually hide the damage to their contents.
