@@ -31,6 +31,7 @@ const MODULES: &[(&str, &str)] = modules!(
     "_linearizability",
     "_loops",
     "_output",
+    "_replicas",
     "_results",
     "_runtime",
     "_scenario",

@@ -89,6 +89,8 @@ pub struct Description {
     pub name: String,
     /// The name of the group of each class.
     pub groups: Vec<String>,
+    /// For each class after the first, whether its nodes are further replicas of the first class.
+    pub is_replica: Vec<bool>,
     pub has_summary: bool,
     has_own_outputs: bool,
     has_disk: bool,

@@ -74,8 +74,11 @@ impl<P: PortSpec> ProtocolSpec for Python<P> {
     type Links = FairLoss;
 
     fn fault_assumptions(&self, nodes: u32) -> FaultAssumptions {
-        // The first class, such as the servers, must keep its majority whichever nodes fail.
-        let others: u32 = self.settings.group_sizes.iter().sum();
+        // The replicas, such as the servers, must keep their majority whichever nodes fail.
+        let PythonSettings { program, group_sizes, .. } = &*self.settings;
+        let groups = group_sizes.iter().zip(&program.description.is_replica);
+        let others: u32 =
+            groups.filter(|(_, is_replica)| !**is_replica).map(|(size, _)| size).sum();
         FaultTolerance::majority(nodes.saturating_sub(others)).into()
     }
 

@@ -22,6 +22,7 @@ from typing import Any
 from . import _interpreter, _step, _values
 from ._components import Components, Declaration
 from ._guards import user_modules
+from ._replicas import is_replica
 from ._runtime import Blueprint, Handler, Operation, Part
 from .node import Node, snake_case
 from .properties import Linearizability, Liveness, Property, Safety, Termination, _Routes
@@ -116,6 +117,7 @@ class Program:
             groups = [f"{snake_case(it.__module__)}_{name}" for it, name in zip(self.roots, groups)]
         if len(set(groups)) < len(groups):
             raise LoadError("each group needs a class of its own")
+        selected = _find_selected_classes(classes)
         return {
             "port": self.port,
             "links": _find_links(classes),
@@ -129,6 +131,7 @@ class Program:
             "properties": [_describe_property(name, *it) for name, it in self.properties.items()],
             "name": self.roots[0].__name__,
             "groups": groups,
+            "is_replica": [is_replica(group, self.blueprints[0], selected) for group in self.blueprints[1:]],
             "has_summary": any(it.summary is not Node.summary for it in classes),
             "has_own_outputs": bool(self.operations or self.outputs),
             "has_disk": _uses_disk(classes),
@@ -353,6 +356,18 @@ def _find_syntax(classes: Sequence[type[Node]], text: str) -> Iterator[ast.AST]:
 def _uses_disk(classes: Sequence[type[Node]]) -> bool:
     """Returns whether some classes, or the code that they can call, refer to a node's disk."""
     return any(isinstance(it, ast.Attribute) and it.attr == "disk" for it in _find_syntax(classes, "disk"))
+
+
+def _find_selected_classes(classes: Sequence[type[Node]]) -> list[type[Node]]:
+    """Returns the classes that the code names in a call of `nodes_of`, also through an alias or a class attribute."""
+    names = set()
+    for call in _find_syntax(classes, "nodes_of"):
+        if isinstance(call, ast.Call) and getattr(call.func, "attr", "") == "nodes_of":
+            parts = [part for argument in [*call.args, *call.keywords] for part in ast.walk(argument)]
+            names |= {part.id for part in parts if isinstance(part, ast.Name)}
+            names |= {part.attr for part in parts if isinstance(part, ast.Attribute)}
+    scopes = [*map(vars, user_modules()), *(vars(base) for cls in classes for base in cls.__mro__)]
+    return [value for scope in scopes for name, value in scope.items() if name in names and _is_node_class(value)]
 
 
 def _find_arguments(classes: Sequence[type[Node]], method: str, position: int) -> Iterator[tuple[str, bool] | None]:

@@ -159,12 +159,7 @@ class Node:
 
         A class of the same name in another file is another version of that class, so its nodes are included.
         """
-
-        def is_version(base: type) -> bool:
-            is_builtin = base.__module__.partition(".")[0] == "stormglass"
-            return base is cls or (base.__qualname__ == cls.__qualname__ and not is_builtin)
-
-        return self._context.runtime.nodes_where(lambda it: any(map(is_version, it.parts[""].cls.__mro__)))
+        return self._context.runtime.nodes_where(lambda group: is_kind_of(group.parts[""].cls, cls))
 
     def send(self, to: int | Iterable[int], message: Any, /, **fields: Any) -> None:
         """Sends a copy of a message to one node or to several.
@@ -442,3 +437,13 @@ def _check_text(value: Any) -> str:
 def _reject_name(noun: str, name: object, advice: str) -> NoReturn:
     known = ", ".join(sorted(_step.declared[noun])) or "none"
     raise ValueError(f"unknown {noun} {name!r}; {advice} (known: {known})")
+
+
+def is_kind_of(cls: type, other: type) -> bool:
+    """Returns whether a class derives from `other`, or from a version of it: a class of that name in another file."""
+
+    def is_version(base: type) -> bool:
+        is_builtin = base.__module__.partition(".")[0] == "stormglass"
+        return base is other or (base.__qualname__ == other.__qualname__ and not is_builtin)
+
+    return any(map(is_version, cls.__mro__))

@@ -25,6 +25,7 @@ mod searches_respect_the_file;
 mod searches_stop;
 mod searches_try_the_model;
 mod settled_runs_are_complete;
+mod subclasses_change_nothing;
 mod templates_show_their_growth;
 mod time_hides_no_bug;
 mod tutorials_pass;
