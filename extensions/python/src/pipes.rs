@@ -30,6 +30,7 @@ const MODULES: &[(&str, &str)] = modules!(
     "_interpreter",
     "_linearizability",
     "_loops",
+    "_opaque",
     "_output",
     "_replicas",
     "_results",

@@ -3,25 +3,41 @@
 from __future__ import annotations
 
 import functools
-import itertools
 import os
-import random
 import sys
 from array import array
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from copy import copy
+from enum import Enum, EnumMeta
 from types import CellType, FunctionType, ModuleType
 from typing import Any, ClassVar, NoReturn
 
 from . import _output, _step
+from ._opaque import find_reader, hidden_parts
 from ._values import attributes, slots
 from ._virtual import NondeterminismError
+from .node import Node
 
 _STANDARD_LIBRARY = os.path.join(os.path.dirname(os.__file__), "")
 
 # The instances of these modules' classes hold only the user's data.
-_CONTAINER_MODULES = frozenset({"types", "queue", "collections", "argparse"})
+_CONTAINER_MODULES = frozenset(
+    {
+        "_thread",
+        "_weakrefset",
+        "argparse",
+        "collections",
+        "configparser",
+        "graphlib",
+        "queue",
+        "sched",
+        "stormglass._components",
+        "threading",
+        "types",
+        "weakref",
+    }
+)
 
 
 def is_user_file(path: str | None) -> bool:
@@ -148,7 +164,7 @@ class SharedState:
                 return name
             # Python itself adds a few special attributes, and binds submodules.
             for key in [*live, *saved]:
-                is_special = key.startswith("__") or isinstance(live.get(key), ModuleType)
+                is_special = _is_special(key) or isinstance(live.get(key), ModuleType)
                 if not is_special and not (key in live and key in saved and _is_equal([live[key]], [saved[key]])):
                     return f"{name}{key}"
             self._saved[index] = dict(live)
@@ -173,43 +189,74 @@ class SharedState:
 
     def _watch(self, name: str, value: Any) -> list[tuple[str, Any]]:
         """Saves a copy of one object, and returns the objects that it holds."""
-        children: list[tuple[str, Any]] = []
-        if isinstance(value, (list, set, dict, deque, bytearray, array)):
-            self._add(name, value, dict(value) if isinstance(value, dict) else copy(value))
-        elif isinstance(value, itertools.count):
-            self._add(name, _Reading(value.__repr__), repr(value))
-        elif type(value) is random.Random:
-            self._add(name, _Reading(value.getstate), value.getstate())
-        elif isinstance(value, (staticmethod, classmethod)):
-            children.append((name, value.__func__))
-        if isinstance(value, (list, tuple, set, frozenset, deque, dict)):
-            children += [(name, item) for item in (value.values() if isinstance(value, dict) else value)]
-
-        owner = value.__name__ if isinstance(value, ModuleType) else getattr(type(value), "__module__", None)
-        if isinstance(value, (type, FunctionType)):
-            owner = value.__module__
-        if owner not in self._modules and owner not in _CONTAINER_MODULES:
-            return children
-        if isinstance(value, FunctionType):
-            defaults = [*(value.__defaults__ or ()), *(value.__kwdefaults__ or {}).values()]
-            children += [(f"a default argument of {name}", it) for it in defaults]
-            for variable, cell in zip(value.__code__.co_freevars, value.__closure__ or ()):
-                if cell != CellType() and not _is_internal(variable, None):
-                    self._add(variable, cell, CellType(cell.cell_contents))
-                    children.append((variable, cell.cell_contents))
-        if slots(value.__class__):
-            self._add(name, _Reading(lambda: attributes(value)), attributes(value))
-            children += [(f"{name}.{key}", item) for key, item in attributes(value).items()]
-        elif hasattr(value, "__dict__"):
-            prefix = f"{value.__name__ if isinstance(value, type) else name}."
-            self._add(prefix, vars(value), dict(vars(value)))
-            children += [(prefix + key, item) for key, item in vars(value).items() if not _is_internal(key, item)]
+        if isinstance(value, Node) and hasattr(value, "_context"):
+            # A cached result can lead to a running node, as a bound method does. Its state is its own.
+            return []
+        children = [(name, part) for part in self._watch_contents(name, value)]
+        if isinstance(value, ModuleType):
+            is_visible = value.__name__ in self._modules
+        elif isinstance(value, (type, FunctionType)):
+            is_visible = value.__module__ in self._modules
+        else:
+            owner = type(value).__module__
+            is_visible = owner in self._modules or owner in _CONTAINER_MODULES
+        if is_visible and isinstance(value, FunctionType):
+            children += self._watch_function(name, value)
+        if is_visible:
+            children += self._watch_attributes(name, value)
+            # A class that a function has created may have no name in any module.
+            children += [(name, cls) for cls in (type(value), *(value.__bases__ if isinstance(value, type) else ()))]
         return children
 
+    def _watch_contents(self, name: str, value: Any) -> list[Any]:
+        """Saves the state that is not in attributes, and returns the objects in it."""
+        if isinstance(value, dict):
+            self._add(name, value, dict(value))
+            if len(value) > 1:
+                # Equal dictionaries can differ in their order.
+                self._add(name, _Reading(functools.partial(list, value)), list(value))
+            return [*value.values(), *value, *hidden_parts(value)]
+        if isinstance(value, (list, set, deque, bytearray, array)):
+            self._add(name, value, copy(value))
+        elif read := find_reader(value):
+            self._add(name, _Reading(read), read())
+        return list(value) if isinstance(value, (list, tuple, set, frozenset, deque)) else hidden_parts(value)
 
-def _is_internal(name: str, value: Any) -> bool:
-    """Returns whether an attribute belongs to Python, such as `__builtins__` or the cache of an enum."""
-    return name.startswith("_") and name.endswith("_") and not isinstance(value, FunctionType)
+    def _watch_function(self, name: str, function: FunctionType) -> list[tuple[str, Any]]:
+        """Saves the variables of a closure, and returns them and the default arguments."""
+        defaults = [*(function.__defaults__ or ()), *(function.__kwdefaults__ or {}).values()]
+        children = [(f"a default argument of {name}", default) for default in defaults]
+        for variable, cell in zip(function.__code__.co_freevars, function.__closure__ or ()):
+            if cell != CellType() and not _is_internal(function, variable, cell.cell_contents):
+                self._add(variable, cell, CellType(cell.cell_contents))
+                children.append((variable, cell.cell_contents))
+        return children
+
+    def _watch_attributes(self, name: str, value: Any) -> list[tuple[str, Any]]:
+        """Saves and returns the attributes of a module, a class, a function or an instance."""
+        if slots(value.__class__):
+            self._add(name, _Reading(lambda: attributes(value)), attributes(value))
+            return [(f"{name}.{key}", item) for key, item in attributes(value).items()]
+        if not hasattr(value, "__dict__"):
+            return []
+        prefix = f"{value.__name__ if isinstance(value, type) else name}."
+        self._add(prefix, vars(value), dict(vars(value)))
+        return [(prefix + key, item) for key, item in vars(value).items() if not _is_internal(value, key, item)]
+
+
+def _is_special(name: str) -> bool:
+    return name.startswith("__") and name.endswith("__")
+
+
+def _is_internal(owner: Any, name: str, value: Any) -> bool:
+    """Returns whether a variable holds data of Python's, such as `__builtins__` or the cache of an enum."""
+    if name == "_clear_cache":
+        # The method leads to the cache of `functools.singledispatch`.
+        return True
+    if callable(value) or isinstance(value, (Iterator, staticmethod, classmethod)):
+        return False
+    is_of_enum = isinstance(owner, (Enum, EnumMeta)) and name.startswith("_") and name.endswith("_")
+    return _is_special(name) or (is_of_enum and name != "_value_")
 
 
 def _is_equal(left: list[Any], right: list[Any]) -> bool:

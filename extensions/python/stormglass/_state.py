@@ -85,7 +85,7 @@ def _contents(value: Any) -> Any:
         return dict(value)
     if isinstance(value, (CoroutineType, GeneratorType)):
         frame = value.cr_frame if isinstance(value, CoroutineType) else value.gi_frame
-        return frame and (value.__qualname__, frame.f_lasti, list(frame.f_locals), _operands(value, frame))
+        return frame and (value.__qualname__, frame.f_lasti, list(frame.f_locals), operands(value, frame))
     if isinstance(value, FunctionType):
         cells = [cell.cell_contents for cell in value.__closure__ or ()]
         code = value.__code__
@@ -101,7 +101,7 @@ def _contents(value: Any) -> Any:
     )
 
 
-def _operands(suspended: Any, frame: FrameType) -> list[Any]:
+def operands(suspended: Any, frame: FrameType) -> list[Any]:
     """Returns the variables and the stack of a frame, such as `a` in `await a + await b`.
 
     Only the garbage collector can see the stack. It belongs to the frame before Python 3.11.

@@ -175,9 +175,9 @@ def test_memory_limit(project):
 
 
 def test_determinism_checks_call_every_handler(project):
-    project.write(
-        "node.py", "ids = iter(range(99))" + NODE.replace("STATEMENT", "self.send(1, 'data', text=next(ids))")
-    )
+    # The state is outside the user's modules, so only a repetition reveals it.
+    statement = "os.environ['IDS'] = os.getenv('IDS', '') + 'a'; self.send(1, 'data', text=os.environ['IDS'])"
+    project.write("node.py", NODE.replace("STATEMENT", statement))
     project.scenario('workload: [(at: "1ms", node: 0, do: Go)], expect: ["messages == 1"]')
     project.run("stormglass check s.ron --chaos none --seeds 5 --check-determinism", 6, "NONDETERMINISM")
 
