@@ -80,7 +80,7 @@ fn batches_and_states_fit_in_a_message(seeds: u64) {
 
 #[test]
 fn a_batch_of_many_small_messages_fits_in_a_message() {
-    for protocol in ["Queue", "PartitionedLog"] {
+    for protocol in ["Queue", "PartitionedLog", "QuorumLog"] {
         let text = format!(
             r#"(name: "a", nodes: 5, protocol: {protocol}(batching: (linger: 50ms)), stop: (at: 1100ms),
             workload: [(at: 1s, every: 1us, count: 3500, node: 4, do: Publish)])"#
@@ -91,4 +91,45 @@ fn a_batch_of_many_small_messages_fits_in_a_message() {
     }
 }
 
+/// Asserts that a scenario passes, and that none of its messages is too large.
+fn assert_fits(fields: &str) {
+    let text = format!(r#"(name: "a", trace: Off, {fields})"#);
+    let run = run_unexplained(&parse(builtin_registry(), &text));
+    let too_large = run.metrics.counters.too_large;
+    assert_eq!((too_large, run.verdict), (0, Verdict::Pass), "{text:.200}");
+}
+
+/// A commit and a replay each change the counts of many keys, which fill several messages together.
+fn changes_of_counts_fit_in_a_message(seeds: u64) {
+    for seed in 0..seeds {
+        let mut rng = ChaCha8Rng::seed_from_u64(seed);
+        for protocol in ["QuorumLog", "InSyncReplicas"] {
+            // Some of these keys fill a fetch exactly, and the longest exceed half a message.
+            let length = [8_167, 40_000, rng.random_range(500..30_000)][seed as usize % 3];
+            let publish =
+                |index| format!(r#"(at: 1s, node: 7, do: Publish(key: "{index:0length$}")),"#);
+            let records = String::from_iter((0..=100_000 / length).map(publish));
+            let pipeline = if seed % 3 < 2 { "groups: 2, pipeline: true," } else { "" };
+            assert_fits(&format!(
+                r#"seed: {seed}, nodes: 8, protocol: {protocol}({pipeline} consumers: 2,
+                    counts: true, commit: WithResult, partitions: 1, batch: 500),
+                workload: [{records} (at: 4s, node: 7, do: Replay()), (at: 5s, node: 7, do: Publish)],
+                expect: ["eventually every_publish_answered within 2s"], stop: (at: 8s)"#
+            ));
+        }
+    }
+}
+
+#[test]
+#[ignore = "slow: dead-letters 9,000 messages"]
+fn a_replay_of_many_dead_letters_fits_in_a_message() {
+    assert_fits(
+        r#"nodes: 4, protocol: Queue(durability: AtReplica, attempts: 1),
+        workload: [(at: 0s, every: 2ms, count: 9000, node: 3, do: Publish(poison: true)),
+            (at: 30s, node: 3, do: Replay()), (at: 31s, node: 3, do: Publish)],
+        expect: ["eventually every_publish_answered within 2s"], stop: (at: 32s)"#,
+    );
+}
+
+in_both_tiers!(changes_of_counts_fit_in_a_message, 3, 30);
 in_both_tiers!(batches_and_states_fit_in_a_message, 2, 20);

@@ -22,7 +22,7 @@ use kernel::prelude::*;
 use kernel::wire;
 use macros::payload;
 
-use super::counts::{KeyCount, KeyCounts};
+use super::counts::KeyCounts;
 use super::fencing::Claims;
 use super::group::{ConsumerGroups, Generation, GroupState, RebalanceProtocol};
 use super::message::{CommitMode, GroupMessage, Message};
@@ -357,13 +357,9 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
             let partition = self.settings.partition;
             fx.indicate(MessageEvent::ReplayReceived { id, replay, partition });
             let mut changes = vec![LogChange::Replayed { id, replay }];
-            if replay.start_offset == 0 {
-                // A replay from offset 0 resets the counts of the affected groups.
-                let counts = self.store.counts().iter();
-                let counts = counts.filter(|count| replay.applies_to(count.group));
-                changes.extend(
-                    counts.map(|count| LogChange::CountUpdated(KeyCount { count: 0, ..count })),
-                );
+            let has_counts = self.store.counts().iter().any(|count| replay.applies_to(count.group));
+            if replay.start_offset == 0 && has_counts {
+                changes.push(LogChange::CountsReset(replay));
             }
             self.write(changes, fx);
             // An output waits only for the writes before it, and the write of a deposed leader
@@ -576,13 +572,12 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
             let offset = from.offset.max(committed);
             let from = PartitionOffset { offset, ..from };
             if self.settings.commit_mode == CommitMode::WithResult {
-                let mut keys = Vec::new();
-                if self.settings.count_by_key {
-                    keys.extend(self.store.read(from, end_offset).map(|(_, record)| &record.key));
-                }
-                let new_counts = self.store.counts().incremented(group_number, keys);
                 let mut changes = vec![LogChange::Committed(group_number, from, end_offset)];
-                changes.extend(new_counts.iter().map(LogChange::CountUpdated));
+                let mut new_counts = KeyCounts::default();
+                if self.settings.count_by_key {
+                    new_counts = self.store.counts_after(group_number, from, end_offset);
+                    changes.push(LogChange::Counted(group_number, from, end_offset));
+                }
                 self.last_transaction.seq += 1;
                 changes.push(LogChange::Transaction(
                     group_number,

@@ -67,6 +67,13 @@ impl KeyCounts {
         })
     }
 
+    /// Sets the counts of the selected groups to 0. Their keys stay, so that they are reported.
+    pub(super) fn reset(&mut self, is_selected: impl Fn(u8) -> bool) {
+        for (_, count) in self.0.iter_mut().filter(|((group, _), _)| is_selected(*group)) {
+            *count = 0;
+        }
+    }
+
     /// Returns the counts that result from incrementing each key in `keys` for `group`. The result
     /// contains only those keys, and `self` is not modified.
     #[must_use]

@@ -38,6 +38,9 @@ pub struct LogStore {
 }
 
 /// A change to the store.
+///
+/// A change travels to the replicas in one message, so its size must not grow with the store. It is
+/// also persisted, so a new variant goes last.
 #[payload]
 pub enum LogChange {
     /// A record was appended to the given partition.
@@ -60,12 +63,16 @@ pub enum LogChange {
     Deleted(PartitionOffset),
     /// Compaction kept only the latest record per key before the given position.
     Compacted(PartitionOffset),
-    /// The record count of a key changed.
+    /// The record count of a key changed. Only the logs of earlier releases have this change.
     CountUpdated(KeyCount),
     /// The `Produce` request with this ID was accepted. The same write contains its records.
     Produced(MessageId),
     /// The ID of the write that contains the results of a group in a partition.
     Transaction(u8, u32, TransactionId),
+    /// A group counted the keys of the records from the position up to the end offset.
+    Counted(u8, PartitionOffset, u64),
+    /// The counts of the groups that this replay rewinds were set to 0.
+    CountsReset(Replay),
 }
 
 impl fmt::Display for LogChange {
@@ -92,6 +99,8 @@ impl fmt::Display for LogChange {
             LogChange::CountUpdated(count) => count.fmt(f),
             LogChange::Produced(id) => write!(f, "output {id}"),
             LogChange::Transaction(.., id) => id.fmt(f),
+            LogChange::Counted(..) => f.write_str("keys counted"),
+            LogChange::CountsReset(_) => f.write_str("counts reset"),
         }
     }
 }
@@ -226,6 +235,11 @@ impl LogStore {
         &self.counts
     }
 
+    /// Returns the counts that change if a group counts the records from `from` up to `end`.
+    pub(super) fn counts_after(&self, group: u8, from: PartitionOffset, end: u64) -> KeyCounts {
+        self.counts.incremented(group, self.read(from, end).map(|(_, record)| &record.key))
+    }
+
     /// Returns the number of records ever appended to the partitions `0..partitions`.
     #[must_use]
     pub fn appended_count(&self, partitions: u32) -> u64 {
@@ -305,6 +319,12 @@ impl Disk for LogStore {
                 _ = self.transactions.insert((group, partition), id)
             }
             LogChange::CountUpdated(count) => self.counts.apply(count),
+            LogChange::Counted(group, from, end) => {
+                for count in self.counts_after(group, from, end).iter() {
+                    self.counts.apply(count);
+                }
+            }
+            LogChange::CountsReset(replay) => self.counts.reset(|group| replay.applies_to(group)),
             LogChange::Produced(id) => {
                 self.accepted_ids.insert_from(id.producer, id.seq);
             }

@@ -301,17 +301,39 @@ fn counts_are_written_atomically_with_the_offset() {
         };
         changes
     };
-    let count_update = |count| {
-        let key = Text::from("ann");
-        LogChange::CountUpdated(KeyCount { key, count, group: 0 })
-    };
     let commit_changes = persisted_changes(&mut harness, NodeId(1), commit(1, position(0, 0), 2));
-    assert_eq!(commit_changes[..2], [LogChange::Committed(0, position(0, 0), 2), count_update(2)]);
+    let counted = LogChange::Counted(0, position(0, 0), 2);
+    assert_eq!(commit_changes[..2], [LogChange::Committed(0, position(0, 0), 2), counted]);
     let id = id(2);
     let replay = Replay::for_all_groups(0);
     let replay_request = Either::Left(ProducerMessage::Replay { id, replay });
     let replayed = persisted_changes(&mut harness, PRODUCER, replay_request);
-    assert_eq!(replayed, [LogChange::Replayed { id, replay }, count_update(0)]);
+    assert_eq!(replayed, [LogChange::Replayed { id, replay }, LogChange::CountsReset(replay)]);
+}
+
+/// The logs of earlier releases list each count that a commit or a replay changes.
+#[test]
+fn listed_counts_replay_to_the_same_state() {
+    let mut listed = LogStore::default();
+    for (seq, key) in (0..).zip(["ann", "bob", "ann"]) {
+        let record =
+            LogRecord { id: id(seq), key: key.into(), version: 1, body: Default::default() };
+        listed.apply(LogChange::Appended(0, record));
+    }
+    let mut derived = listed.clone();
+    let count = |key: &str, count, group| {
+        LogChange::CountUpdated(KeyCount { key: key.into(), count, group })
+    };
+    let second_group = Replay { group: 2, start_offset: 0 };
+    for (counts, change) in [
+        ([count("ann", 2, 1), count("bob", 1, 1)], LogChange::Counted(1, position(0, 0), 3)),
+        ([count("ann", 1, 2), count("bob", 1, 2)], LogChange::Counted(2, position(0, 1), 3)),
+        ([count("ann", 0, 2), count("bob", 0, 2)], LogChange::CountsReset(second_group)),
+    ] {
+        listed.apply(LogChange::Batch(counts.into()));
+        derived.apply(change);
+        assert_eq!(listed, derived);
+    }
 }
 
 #[test]

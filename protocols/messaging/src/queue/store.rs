@@ -52,6 +52,9 @@ pub struct QueueStore {
 }
 
 /// A change to the store. Changes identify existing messages by offset.
+///
+/// A change travels to the mirror in one message, so its size must not grow with the store. It is
+/// also persisted, so a new variant goes last.
 #[payload]
 pub enum QueueChange {
     /// A message was enqueued.
@@ -62,7 +65,7 @@ pub enum QueueChange {
     Failed(u64),
     /// The last allowed attempt failed, and the message moved to the built-in dead-letter queue.
     DeadLettered(u64),
-    /// Dead letters were requeued at the tail.
+    /// Dead letters were requeued at the tail. Only the logs of earlier releases have this change.
     Replayed {
         /// ID of the replay request.
         id: MessageId,
@@ -98,6 +101,19 @@ pub enum QueueChange {
     },
     /// A transaction finished. If it committed, its event has been enqueued.
     TransactionEnded(MessageId),
+    /// The dead letters of one queue in a range of offsets were requeued at the tail.
+    RangeReplayed {
+        /// ID of the replay request.
+        id: MessageId,
+        /// Number of the queue.
+        queue: u8,
+        /// First offset of the range.
+        from: u64,
+        /// End offset of the range (exclusive).
+        end: u64,
+        /// New expiry time.
+        expires_at: Option<LocalTime>,
+    },
 }
 
 impl fmt::Display for QueueChange {
@@ -109,6 +125,9 @@ impl fmt::Display for QueueChange {
             QueueChange::DeadLettered(offset) => write!(f, "message {offset} dead-lettered"),
             QueueChange::Replayed { offsets, .. } => {
                 write!(f, "{} replayed", pluralize(offsets.len() as u64, "dead letter"))
+            }
+            QueueChange::RangeReplayed { from, end, .. } => {
+                write!(f, "dead letters {from} to {end} replayed")
             }
             QueueChange::Moved { offset, .. } => write!(f, "message {offset} moved"),
             QueueChange::Delayed(stored, _) => write!(f, "{} accepted with delay", stored.id),
@@ -128,9 +147,12 @@ impl QueueStore {
         self.accepted_ids.contains_from(id.producer, id.seq)
     }
 
-    /// Returns the offsets of the dead letters at or after `from`.
-    pub fn dead_letters_from(&self, from: u64) -> impl Iterator<Item = u64> + '_ {
-        self.dead_letters.range(from..).map(|(offset, _)| *offset)
+    /// Returns the offsets of a queue's dead letters at or after `from`.
+    pub fn dead_letters_from(&self, queue: u8, from: u64) -> impl Iterator<Item = u64> + '_ {
+        let dead_letters = self.dead_letters.range(from..);
+        // The messages of a broker without named queues have the queue number 0.
+        let own = dead_letters.filter(move |(_, stored)| stored.id.producer.queue.max(1) == queue);
+        own.map(|(offset, _)| *offset)
     }
 
     /// Returns the number of changes applied so far.
@@ -152,6 +174,18 @@ impl QueueStore {
         self.accepted_ids.insert_from(id.producer, id.seq);
         self.messages.insert(self.next_offset, stored);
         self.next_offset += 1;
+    }
+
+    /// Moves dead letters to the tail of their queue, for the replay request `id`.
+    fn requeue(&mut self, id: MessageId, offsets: Vec<u64>, expires_at: Option<LocalTime>) {
+        self.accepted_ids.insert_from(id.producer, id.seq);
+        for offset in offsets {
+            if let Some(dead_letter) = self.dead_letters.remove(&offset) {
+                let requeued = StoredMessage { expires_at, failures: 0, ..dead_letter };
+                self.messages.insert(self.next_offset, requeued);
+                self.next_offset += 1;
+            }
+        }
     }
 }
 
@@ -201,14 +235,12 @@ impl Disk for QueueStore {
                 }
             }
             QueueChange::Replayed { id, offsets, expires_at } => {
-                self.accepted_ids.insert_from(id.producer, id.seq);
-                for offset in offsets {
-                    if let Some(dead_letter) = self.dead_letters.remove(&offset) {
-                        let requeued = StoredMessage { expires_at, failures: 0, ..dead_letter };
-                        self.messages.insert(self.next_offset, requeued);
-                        self.next_offset += 1;
-                    }
-                }
+                self.requeue(id, offsets, expires_at);
+            }
+            QueueChange::RangeReplayed { id, queue, from, end, expires_at } => {
+                let offsets =
+                    self.dead_letters_from(queue, from).take_while(|offset| *offset < end);
+                self.requeue(id, offsets.collect(), expires_at);
             }
             QueueChange::Moved { offset, queues, deaths } => {
                 let Some(stored) = self.messages.remove(&offset) else {

@@ -155,17 +155,16 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
                 }
             }
             let mut added = Usage::default();
-            let replayed_offsets = self.store.dead_letters_from(from);
-            let replayed_offsets = replayed_offsets
-                .filter(|offset| queue_index(self.store.dead_letters[offset].id) == queue);
-            let replayed_offsets = replayed_offsets.take_while(|offset| {
+            let dead_letters = self.store.dead_letters_from(queue_number(queue), from);
+            let fitting = dead_letters.take_while(|offset| {
                 added += Usage::of(&self.store.dead_letters[offset].publish);
                 self.has_capacity(queue, added)
             });
-            let replayed_offsets = replayed_offsets.collect();
+            let end = fitting.last().map_or(from, |last| last + 1);
             let expires_at = self.expiry_time(queue, fx);
             let first = self.store.next_offset();
-            self.write(QueueChange::Replayed { id, offsets: replayed_offsets, expires_at }, fx);
+            let queue = queue_number(queue);
+            self.write(QueueChange::RangeReplayed { id, queue, from, end, expires_at }, fx);
             for offset in first..self.store.next_offset() {
                 self.add_to_queue(offset, fx);
             }
