@@ -81,7 +81,7 @@ impl<P: Payload> Completion<P> {
         let mut expected = failures.correct_members_since(self.table.nodes, start);
         match deliveries.iter().rev().find(|(node, _)| is_expected(*node)) {
             None if !is_expected(*origin) => Progress::Orphaned,
-            Some((_, last)) if expected.all(|it| record.delivery_count(it) > *index) => {
+            Some((_, last)) if expected.all(|node| record.has_delivered(node, *index)) => {
                 Progress::Complete(*last)
             }
             _ => Progress::Incomplete,
@@ -96,11 +96,11 @@ impl<P: Payload, G: Guarantee> Property<MulticastPort<P, G>> for Completion<P> {
         observation: &Observation<'_, MulticastPort<P, G>>,
     ) -> Result<(), Violation> {
         self.windows.observe(moment, observation);
-        if let (Some((record, times)), Observation::Indicated(node, Deliver { origin, payload })) =
+        if let (Some((record, delivery)), Observation::Indicated(node, Deliver { origin, payload })) =
             (self.table.observe(moment, observation), observation)
-            && times <= record.max_deliveries()
+            && delivery.times <= record.max_deliveries()
         {
-            let key = (*origin, payload.clone(), times - 1);
+            let key = (*origin, payload.clone(), delivery.index);
             self.deliveries.entry(key).or_default().push((*node, moment));
         }
         Ok(())

@@ -1,5 +1,6 @@
 //! The `validity` (BEB1), `agreement` (RB4) and `uniform_agreement` (URB4) properties.
 
+use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::string::String;
 
@@ -12,19 +13,50 @@ use kernel::property::{
 use kernel::summary::{node_list, pluralize, summary};
 
 use super::common::Port;
-use super::message_table::MessageTable;
+use super::message_table::{Delivery, MessageTable};
 use crate::port::{Deliver, Multicast};
 
-/// A message: its sender, its payload, and its position among identical multicasts, from 1. The
-/// k-th delivery at a process belongs to the k-th multicast.
+/// A message: its sender, its payload, and its position among identical multicasts, from 1.
 pub(super) type MessageKey<P> = (NodeId, P, u32);
 
 /// Checks that if a correct process multicasts a message, every correct process eventually delivers
 /// it.
 ///
+/// A sender can crash before its first write, so even a temporary crash waives the multicasts that
+/// no process has delivered yet.
+///
 /// A delivery that precedes its multicast violates `no_creation` or `no_duplication`, not validity.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(super) struct Validity<P>(pub(super) MessageTable<P>);
+pub(super) struct Validity<P> {
+    table: MessageTable<P>,
+    /// The multicasts that no process has delivered, and whose senders have not crashed since.
+    volatile: BTreeSet<MessageKey<P>>,
+}
+
+impl<P: Payload> Validity<P> {
+    pub(super) const fn new(nodes: u32) -> Self {
+        Validity { table: MessageTable::new(nodes), volatile: BTreeSet::new() }
+    }
+
+    fn on_multicast(&mut self, origin: NodeId, payload: &P, ledger: &mut Ledger<MessageKey<P>>) {
+        let record = &self.table.records[&(origin, payload.clone())];
+        let number = record.multicast_count;
+        let receivers = (0..self.table.nodes).map(NodeId);
+        let receivers = receivers.filter(|node| !record.has_delivered(*node, number - 1));
+        let key = (origin, payload.clone(), number);
+        ledger.open_for_all(key.clone(), receivers, Source::Volatile(origin), ());
+        self.volatile.insert(key);
+    }
+
+    /// Keeps the multicasts that the ledger has just waived from taking the deliveries of later
+    /// identical ones.
+    fn on_crash(&mut self, node: NodeId) {
+        let lost = self.volatile.extract_if(.., |(origin, ..)| *origin == node);
+        for (origin, payload, number) in lost {
+            self.table.records.entry((origin, payload)).or_default().waive(number - 1);
+        }
+    }
+}
 
 impl<P: Payload> Liveness<Port<P>> for Validity<P> {
     type Key = MessageKey<P>;
@@ -41,20 +73,19 @@ impl<P: Payload> Liveness<Port<P>> for Validity<P> {
         ledger: &mut Ledger<Self::Key>,
         observation: &Observation<'_, Port<P>>,
     ) -> Result<(), Violation> {
-        let table = &mut self.0;
-        let times = table.observe(ledger.now(), observation).map(|(_, times)| times);
-        match (observation, times) {
+        let delivery = self.table.observe(ledger.now(), observation).map(|(_, delivery)| delivery);
+        match (observation, delivery) {
             (&Observation::Requested(origin, Multicast(payload)), _) => {
-                let record = &table.records[&(origin, payload.clone())];
-                let number = record.multicast_count;
-                let receivers = (0..table.nodes).map(NodeId);
-                let receivers = receivers.filter(|node| record.delivery_count(*node) < number);
-                let key = (origin, payload.clone(), number);
-                ledger.open_for_all(key, receivers, Source::Correct(origin), ());
+                self.on_multicast(origin, payload, ledger);
             }
-            (&Observation::Indicated(node, Deliver { origin, payload }), Some(times)) => {
-                ledger.meet_at(&(*origin, payload.clone(), times), node);
+            (&Observation::Indicated(node, Deliver { origin, payload }), Some(delivery)) => {
+                let key = (*origin, payload.clone(), delivery.index + 1);
+                if self.volatile.remove(&key) {
+                    ledger.make_durable(&key);
+                }
+                ledger.meet_at(&key, node);
             }
+            (&Observation::Crashed(node, _), _) => self.on_crash(node),
             _ => (),
         }
         Ok(())
@@ -66,7 +97,7 @@ impl<P: Payload> Liveness<Port<P>> for Validity<P> {
     }
 
     fn summarize(&self, _: &Ledger<Self::Key>, completed: u64) -> CheckResult {
-        summarize(&self.0, completed, "no node multicast a message")
+        summarize(&self.table, completed, "no node multicast a message")
     }
 }
 
@@ -98,12 +129,15 @@ impl<P: Payload> Liveness<Port<P>> for Agreement<P> {
         observation: &Observation<'_, Port<P>>,
     ) -> Result<(), Violation> {
         let now = ledger.now();
-        let times = self.table.observe(now, observation).map(|(_, times)| times);
-        let (&Observation::Indicated(node, Deliver { origin, payload }), Some(times)) =
-            (observation, times)
+        let delivery = self.table.observe(now, observation).map(|(_, delivery)| delivery);
+        let (&Observation::Indicated(node, Deliver { origin, payload }), Some(delivery)) =
+            (observation, delivery)
         else {
             return Ok(());
         };
+        // A process that has joined may have delivered any of the identical multicasts. The others
+        // only have to deliver as many.
+        let Delivery { times, index } = delivery;
         let key = (*origin, payload.clone(), times);
         let source = if self.uniform { Source::Honest(node) } else { Source::Correct(node) };
         let MessageTable { nodes, failures, records } = &self.table;
@@ -111,12 +145,14 @@ impl<P: Payload> Liveness<Port<P>> for Agreement<P> {
             let record = &records[&(*origin, payload.clone())];
             let multicast = record.multicast(times - 1).unwrap_or(now);
             let members = failures.correct_members_since(*nodes, multicast);
-            let receivers = members.filter(|it| *it == node || record.delivery_count(*it) < times);
+            let receivers = members.filter(|member| {
+                *member == node && index == times - 1 || !record.has_delivered(*member, times - 1)
+            });
             if times <= record.max_deliveries() {
                 ledger.open_for_all(key.clone(), receivers, source, ());
             }
         }
-        ledger.meet_at(&key, node);
+        ledger.meet_at(&(*origin, payload.clone(), index + 1), node);
         Ok(())
     }
 

@@ -110,8 +110,8 @@ impl<P: Payload, G: Guarantee> Property<MulticastPort<P, G>> for Dissemination<P
             self.throughput.request(moment.at);
             self.expected += self.table.correct().count() as u64;
         }
-        if let Some((record, times)) = self.table.observe(moment, observation)
-            && times <= record.multicast_count
+        if let Some((record, delivery)) = self.table.observe(moment, observation)
+            && delivery.times <= record.multicast_count
         {
             self.last_delivery = Some(moment.at);
             self.delivered += 1;

@@ -14,8 +14,8 @@ use crate::port::{Deliver, MulticastPort};
 /// An observer that measures the time from each multicast to its delivery at each other process.
 ///
 /// Only the first delivery of a message at a process counts, and only if neither that process nor
-/// the sender is Byzantine at that time. Later faults do not matter. For identical messages, the
-/// k-th delivery at a process is matched to the k-th multicast.
+/// the sender is Byzantine at that time. Later faults do not matter. Identical messages are
+/// matched to their multicasts in order.
 ///
 /// A missing delivery is an unfinished operation. It is abandoned when its receiver stops being
 /// correct, or when the sender and all processes that delivered the message have done so.
@@ -64,7 +64,7 @@ impl<P: Payload> DeliveryLatency<P> {
         let start = record.multicast(index)?;
         let mut last = self.faulty_since(origin, start)?;
         for node in (0..self.table.nodes).map(NodeId) {
-            if record.delivery_count(node) > index {
+            if record.has_delivered(node, index) {
                 last = last.max(self.faulty_since(node, start)?);
             }
         }
@@ -87,7 +87,7 @@ impl<P: Payload> DeliveryLatency<P> {
                 self.orphaned_since(origin, record, index)
             };
             let is_waiting =
-                move |node: &NodeId| *node != origin && record.delivery_count(*node) <= index;
+                move |node: &NodeId| *node != origin && !record.has_delivered(*node, index);
             let receivers = (0..self.table.nodes).map(NodeId).filter(is_waiting);
             receivers.filter_map(move |node| {
                 let end = self.faulty_since(node, start).into_iter().chain(orphaned).min();
@@ -110,12 +110,12 @@ impl<P: Payload, G: Guarantee> Property<MulticastPort<P, G>> for DeliveryLatency
         {
             self.absences.entry(node).or_default().push([left, moment]);
         }
-        let (Some((record, times)), Observation::Indicated(node, Deliver { origin, payload })) =
+        let (Some((record, delivery)), Observation::Indicated(node, Deliver { origin, payload })) =
             (self.table.observe(moment, observation), observation)
         else {
             return Ok(());
         };
-        let multicast = record.multicast(times - 1);
+        let multicast = record.multicast(delivery.index);
         let count = record.multicast_count;
         let delivered = record.delivered;
         if let Some(multicast) = multicast

@@ -1,7 +1,10 @@
 //! A table that records which processes have delivered each message. Several multicast checkers use
 //! it.
+//!
+//! A delivery does not name its multicast, so it belongs to the oldest identical one that its
+//! process still has to deliver. If there is none, it belongs to one that the process may skip.
 
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 
 use kernel::id::NodeId;
@@ -31,9 +34,22 @@ pub(super) struct MessageRecord {
     /// The number of deliveries at all processes, excluding duplicates.
     pub(super) delivered: u64,
     counts: DeliveryCounts,
+    /// For each process, the indexes of the multicasts that it has passed without delivering them.
+    skipped: BTreeMap<NodeId, BTreeSet<u32>>,
+    /// The indexes of the multicasts that every process may skip.
+    waived: BTreeSet<u32>,
     /// For each process, the last recovery at which it replayed the message from its log, and the
     /// number of replays at that recovery.
     repeated: BTreeMap<NodeId, (Moment, u32)>,
+}
+
+/// A new delivery of a message at one process.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Delivery {
+    /// The number of times that the process has now delivered the message.
+    pub(super) times: u32,
+    /// The index of its multicast among the identical ones. A duplicate has that of a future one.
+    pub(super) index: u32,
 }
 
 /// The number of times that each process has delivered a message. A bit set stores first
@@ -49,8 +65,7 @@ impl<P: Payload> MessageTable<P> {
         MessageTable { nodes, failures: FailurePattern::new(), records: BTreeMap::new() }
     }
 
-    /// Records an observation. For a delivery, returns the message's record and the number of times
-    /// that this process has now delivered it.
+    /// Records an observation. For a delivery, also returns the message's record.
     ///
     /// Returns `None` for other observations, for deliveries by Byzantine processes, and for
     /// deliveries that are replayed from a log.
@@ -58,12 +73,11 @@ impl<P: Payload> MessageTable<P> {
         &mut self,
         moment: Moment,
         observation: &Observation<'_, MulticastPort<P, G>>,
-    ) -> Option<(&MessageRecord, u32)> {
+    ) -> Option<(&MessageRecord, Delivery)> {
         self.failures.observe(moment, observation);
         match *observation {
             Observation::Requested(node, Multicast(payload)) => {
                 let record = self.records.entry((node, payload.clone())).or_default();
-                record.skip_for_new_members(moment, &self.failures, self.nodes);
                 record.multicast_count += 1;
                 record.earlier_multicasts.extend(record.last_multicast.replace(Ignored(moment)));
                 None
@@ -76,13 +90,14 @@ impl<P: Payload> MessageTable<P> {
                 if recovery.is_some_and(|recovery| record.is_repeated(node, recovery)) {
                     return None;
                 }
+                let index = record.match_delivery(node, &self.failures);
                 let times = record.counts.add(node, self.nodes);
                 // Deliveries beyond the number of multicasts are duplicates, which no other process
                 // has to deliver.
                 if times <= record.max_deliveries() {
                     record.delivered += 1;
                 }
-                Some((record, times))
+                Some((record, Delivery { times, index }))
             }
             _ => None,
         }
@@ -99,7 +114,7 @@ impl<P: Payload> MessageTable<P> {
             let members = (0..self.nodes).map(NodeId).filter(move |it| {
                 self.failures.is_correct(*it) && self.failures.is_member_since(*it, multicast)
             });
-            members.map(move |node| (multicast.at, node, record.delivery_count(node) > index))
+            members.map(move |node| (multicast.at, node, record.has_delivered(node, index)))
         })
     }
 
@@ -110,8 +125,7 @@ impl<P: Payload> MessageTable<P> {
 }
 
 impl MessageRecord {
-    /// Returns the multicast to which the delivery with this index, starting at 0, belongs at each
-    /// process.
+    /// Returns the moment of the identical multicast with this index, starting at 0.
     pub(super) fn multicast(&self, index: u32) -> Option<Moment> {
         self.earlier_multicasts
             .iter()
@@ -133,19 +147,38 @@ impl MessageRecord {
         *repeated <= self.counts.count(node)
     }
 
-    /// Lets each process that joined after the previous multicast skip the earlier identical
-    /// messages. `moment` is that of the next multicast.
-    fn skip_for_new_members(&mut self, moment: Moment, failures: &FailurePattern, nodes: u32) {
-        let Some(Ignored(previous)) = self.last_multicast else {
-            return;
+    /// Returns the index of the multicast to which the next delivery by `node` belongs, and records
+    /// the multicasts that it skips.
+    fn match_delivery(&mut self, node: NodeId, failures: &FailurePattern) -> u32 {
+        let next = self.passed_count(node);
+        let is_required = |index: &u32| {
+            !self.waived.contains(index)
+                && self.multicast(*index).is_some_and(|at| failures.is_member_since(node, at))
         };
-        for node in failures.correct_members_since(nodes, moment) {
-            while !failures.is_member_since(node, previous)
-                && self.delivery_count(node) < self.multicast_count
-            {
-                self.counts.add(node, nodes);
-            }
+        let Some(required) = (next..self.multicast_count).find(is_required) else {
+            return self.skipped.get_mut(&node).and_then(BTreeSet::pop_first).unwrap_or(next);
+        };
+        if required > next {
+            self.skipped.entry(node).or_default().extend(next..required);
         }
+        required
+    }
+
+    /// Returns the number of multicasts that `node` has delivered or skipped. They are the oldest.
+    fn passed_count(&self, node: NodeId) -> u32 {
+        let skipped = self.skipped.get(&node).map_or(0, BTreeSet::len);
+        self.counts.count(node) + skipped as u32
+    }
+
+    /// Lets every process skip the multicast with this index.
+    pub(super) fn waive(&mut self, index: u32) {
+        self.waived.insert(index);
+    }
+
+    /// Returns whether `node` has delivered the multicast with this index.
+    pub(super) fn has_delivered(&self, node: NodeId, index: u32) -> bool {
+        index < self.passed_count(node)
+            && self.skipped.get(&node).is_none_or(|skipped| !skipped.contains(&index))
     }
 
     /// Returns the number of times that a process may deliver the message. The limit is 1 for a

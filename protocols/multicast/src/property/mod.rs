@@ -142,7 +142,7 @@ properties! {
         "No message is delivered more than once. Repeating a logged delivery at recovery does not \
          count.";
     Liveness validity("BEB1") as VALIDITY =>
-        eventually(Validity(MessageTable::new(nodes))),
+        eventually(Validity::new(nodes)),
         "If a correct process multicasts a message, every correct process eventually delivers it.";
     Liveness agreement("RB4") as AGREEMENT =>
         eventually(Agreement { uniform: false, table: MessageTable::new(nodes) }),

@@ -7,7 +7,8 @@
 //! delivered. Other properties check for duplicates and for messages that were never multicast.
 //!
 //! A process need not deliver the multicasts from before its join. One that it does deliver must not
-//! follow a message that it precedes.
+//! follow a message that it precedes. If such a multicast is identical to a later one, a delivery
+//! can belong to either, and must not violate the order unless both would.
 
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::vec;
@@ -67,6 +68,9 @@ struct Joiner {
     skipped: u64,
     /// The positions of those that it has not delivered.
     missed: BTreeSet<u64>,
+    /// The positions of those that it may have delivered in place of an identical later multicast.
+    /// Each excuses one more delivery of that message.
+    ambiguous: BTreeSet<u64>,
     /// The number of multicasts that precede or equal a message that it has delivered.
     passed: u64,
 }
@@ -79,7 +83,7 @@ pub(super) enum QueuePosition<P> {
     /// The message is out of order. Holds the earliest multicast that the process has not
     /// delivered, and the dependency that includes the message.
     OutOfOrder(P, Dependency),
-    /// The message is from before the process joined, and is in order.
+    /// The message may be from before the process joined, and is then in order.
     Missed,
     /// The process has already delivered a later message, which did not have to wait for this one.
     Overtaken,
@@ -131,6 +135,9 @@ impl<P: Payload> MulticastQueues<P> {
                     queue.record_delivery(node, &self.failures);
                     if self.failures.last_join(node).is_some() {
                         let count = queue.delivered[node.index()];
+                        if queues.iter_mut().any(|queue| queue.mark_ambiguous(node, payload)) {
+                            return QueuePosition::Missed;
+                        }
                         self.pass(node, Dependency { stream, count }, &causes);
                     }
                     return QueuePosition::Next(stream, causes);
@@ -138,8 +145,15 @@ impl<P: Payload> MulticastQueues<P> {
                 position => result = position,
             }
         }
+        let missed = self.deliver_missed(node, origin, payload);
+        let mut queues = self.senders.get_mut(&origin).into_iter().flatten();
+        if missed == QueuePosition::Missed
+            || queues.any(|queue| queue.take_ambiguous(node, payload))
+        {
+            return QueuePosition::Missed;
+        }
         match result {
-            QueuePosition::Unchecked => self.deliver_missed(node, origin, payload),
+            QueuePosition::Unchecked => missed,
             result => result,
         }
     }
@@ -150,15 +164,13 @@ impl<P: Payload> MulticastQueues<P> {
         let mut result = QueuePosition::Unchecked;
         for (index, queue) in queues {
             let Some(joiner) = queue.joiners.get(&node) else { continue };
-            let is_match =
-                |position: &&u64| queue.get(**position).is_some_and(|it| it.0 == *payload);
-            if let Some(&position) = joiner.missed.range(joiner.passed..).find(is_match) {
+            if let Some(position) = queue.find(joiner.missed.range(joiner.passed..), payload) {
                 queue.joiners.entry(node).or_default().missed.remove(&position);
                 let stream = Stream { origin, index };
                 self.pass(node, Dependency { stream, count: position + 1 }, &[]);
                 return QueuePosition::Missed;
             }
-            if joiner.missed.range(..joiner.passed).any(|position| is_match(&position)) {
+            if queue.find(joiner.missed.range(..joiner.passed), payload).is_some() {
                 result = QueuePosition::Overtaken;
             }
         }
@@ -269,6 +281,33 @@ impl<P: Payload> MulticastQueue<P> {
         if self.lagging == 0 {
             self.discard_stable(failures);
         }
+    }
+
+    /// Returns whether a delivery by `node` can also belong to a multicast from before its join,
+    /// and records that it may.
+    fn mark_ambiguous(&mut self, node: NodeId, payload: &P) -> bool {
+        let Some(joiner) = self.joiners.get(&node) else { return false };
+        let Some(position) = self.find(joiner.missed.range(joiner.passed..), payload) else {
+            return false;
+        };
+        let joiner = self.joiners.entry(node).or_default();
+        joiner.missed.remove(&position);
+        joiner.ambiguous.insert(position)
+    }
+
+    /// Returns whether an earlier ambiguous delivery by `node` excuses this one, and uses it up.
+    fn take_ambiguous(&mut self, node: NodeId, payload: &P) -> bool {
+        let position =
+            self.joiners.get(&node).and_then(|joiner| self.find(&joiner.ambiguous, payload));
+        position.is_some_and(|position| {
+            self.joiners.entry(node).or_default().ambiguous.remove(&position)
+        })
+    }
+
+    /// Returns the first of the `positions` whose multicast has this payload.
+    fn find<'p>(&self, positions: impl IntoIterator<Item = &'p u64>, payload: &P) -> Option<u64> {
+        let mut positions = positions.into_iter().copied();
+        positions.find(|position| self.get(*position).is_some_and(|(sent, _)| sent == payload))
     }
 
     /// Excuses a process that has just joined from all multicasts so far.

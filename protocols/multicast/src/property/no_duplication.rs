@@ -11,7 +11,7 @@ use kernel::property::{
 use kernel::summary::summary;
 
 use super::common::Port;
-use super::message_table::{MessageRecord, MessageTable};
+use super::message_table::{Delivery, MessageRecord, MessageTable};
 use crate::port::Deliver;
 
 /// Checks that no process delivers a message more often than it was multicast. A message that was
@@ -70,8 +70,10 @@ impl<P: Payload> Property<Port<P>> for NoDuplication<P> {
             self.inventing_senders.insert(*node);
         }
         let delivery = self.table.observe(moment, observation);
-        let (Some((record, times)), Observation::Indicated(node, Deliver { origin, payload })) =
-            (delivery, observation)
+        let (
+            Some((record, Delivery { times, .. })),
+            Observation::Indicated(node, Deliver { origin, payload }),
+        ) = (delivery, observation)
         else {
             return Ok(());
         };

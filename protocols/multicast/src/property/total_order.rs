@@ -4,7 +4,7 @@
 //! checker stores the position at each process of the last message that both have delivered. The
 //! next message that both deliver must have a higher position at both processes.
 
-use alloc::collections::{BTreeMap, VecDeque};
+use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec;
@@ -31,7 +31,8 @@ const MAX_RECENT_DELIVERIES: usize = 64;
 ///
 /// As in the textbook definition, processes are compared pairwise. A message that only one of the
 /// two delivers is unconstrained, and a single global order need not exist. For identical messages,
-/// the k-th delivery at one process is matched to the k-th delivery at the other. Other properties
+/// the k-th delivery at one process is matched to the k-th delivery at the other. A process that
+/// has joined may skip some of them, so its deliveries are then not compared. Other properties
 /// check for deliveries beyond the number of multicasts.
 ///
 /// The checker stores only the messages that some correct or absent process has not delivered yet.
@@ -56,6 +57,8 @@ struct UnstableMessage {
     /// For each delivered multicast, its position in each process's delivery order. Positions start
     /// at 1, and 0 means undelivered.
     copies: Vec<Vec<u64>>,
+    /// The processes that have joined before they had delivered all multicasts until then.
+    joiners: BTreeSet<NodeId>,
 }
 
 /// The delivery order of one process.
@@ -163,8 +166,11 @@ fn may_be_compared(failures: &FailurePattern, node: NodeId) -> bool {
 
 impl UnstableMessage {
     /// Finds the oldest identical multicast that `node` has not delivered, and returns its entry in
-    /// `copies`. Returns `None` if `node` has delivered all of them.
+    /// `copies`. Returns `None` if `node` has delivered all of them, or may have skipped that one.
     fn next(&mut self, node: NodeId, nodes: u32) -> Option<&mut Vec<u64>> {
+        if self.multicast_count > 1 && self.joiners.contains(&node) {
+            return None;
+        }
         let position = match self.copies.iter().position(|copy| copy[node.index()] == 0) {
             Some(position) => position,
             None if self.copies.len() < self.multicast_count => {
@@ -174,6 +180,14 @@ impl UnstableMessage {
             None => return None,
         };
         Some(&mut self.copies[position])
+    }
+
+    /// Records that `node` has joined, and so need not deliver the multicasts until now.
+    fn on_join(&mut self, node: NodeId) {
+        let delivered = self.copies.iter().filter(|copy| copy[node.index()] > 0).count();
+        if delivered < self.multicast_count {
+            self.joiners.insert(node);
+        }
     }
 
     /// Returns whether every correct process has delivered the message as often as it was
@@ -251,6 +265,11 @@ impl<P: Payload> Property<Port<P>> for TotalOrderChecker<P> {
                 }
             }
             _ => {
+                if let Observation::Recovered(node) = *observation
+                    && self.failures.is_absent(node)
+                {
+                    self.unstable.values_mut().for_each(|message| message.on_join(node));
+                }
                 if self.failures.observe(moment, observation) {
                     let failures = &self.failures;
                     let nodes = self.nodes;

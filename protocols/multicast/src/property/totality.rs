@@ -81,7 +81,8 @@ impl<P: Payload> Liveness<Port<P>> for Totality<P> {
         observation: &Observation<'_, Port<P>>,
     ) -> Result<(), Violation> {
         let delivery = self.table.observe(ledger.now(), observation);
-        let counts = delivery.is_some_and(|(record, times)| times <= record.max_deliveries());
+        let counts =
+            delivery.is_some_and(|(record, delivery)| delivery.times <= record.max_deliveries());
         let has_joined = |node| self.table.failures.last_join(node).is_some();
         let nth;
         let observation = match *observation {

@@ -280,7 +280,17 @@ impl Messages<'_> {
             }
             "validity" => {
                 for Sent { message, moment, .. } in &self.sent {
-                    let source = Source::correct(history, message.0, *moment);
+                    let crash = history.faults.next_stop(message.0, *moment);
+                    let mut deliveries = self.deliveries.iter().filter(|delivery| {
+                        !history.faults.is_byzantine(delivery.node, delivery.moment)
+                    });
+                    let source = if deliveries
+                        .any(|delivery| delivery.message == *message && delivery.moment < crash)
+                    {
+                        Source::correct(history, message.0, *moment)
+                    } else {
+                        Source::volatile(history, message.0, *moment)
+                    };
                     let met = |node| self.delivered(node, message);
                     triggers.extend(Trigger::for_correct_nodes(history, [source], met));
                 }

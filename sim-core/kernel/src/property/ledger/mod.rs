@@ -135,6 +135,16 @@ impl<K: Clone + Ord, D: Clone> Ledger<K, D> {
         }
     }
 
+    /// Lets an open obligation with a [volatile](Source::Volatile) source survive the temporary
+    /// crashes of that node.
+    pub fn make_durable(&mut self, key: &K) {
+        if let Some((row, _)) = self.rows.get_mut(key)
+            && let Source::Volatile(node) = row.source
+        {
+            row.source = Source::Correct(node);
+        }
+    }
+
     /// Turns an open obligation of one node into one [of the system](Ledger::open_for_system).
     pub fn transfer_to_system(&mut self, key: &K) {
         if let Some((row, _)) = self.rows.get_mut(key)
