@@ -6,7 +6,7 @@ use std::fmt::Write;
 use run::AssertionResult;
 
 use super::assertion::Port;
-use super::generator::{Case, generate};
+use super::generator::{Case, generate, generate_repetitions};
 use super::reference::{Abstention, History, Outcome, Verdict, decide, has_step_while_down};
 use crate::golden::run_unexplained;
 
@@ -159,8 +159,16 @@ impl Comparison {
     }
 }
 
-#[expect(clippy::print_stderr, reason = "the counts are printed for use with --nocapture")]
 fn checkers_agree_with_the_reference(runs: u64) {
+    compare(generate, runs);
+}
+
+fn checkers_of_repeating_links_agree_with_the_reference(runs: u64) {
+    compare(generate_repetitions, runs);
+}
+
+#[expect(clippy::print_stderr, reason = "the counts are printed for use with --nocapture")]
+fn compare(generate: fn(u64) -> Case, runs: u64) {
     let mut comparison = Comparison::default();
     (0..runs).for_each(|seed| comparison.add(&generate(seed)));
     eprintln!("{runs} runs\n{}", comparison.table().expect("writing to a string cannot fail"));
@@ -180,3 +188,4 @@ fn checkers_agree_with_the_reference(runs: u64) {
 }
 
 in_both_tiers!(checkers_agree_with_the_reference, 200, 20_000);
+in_both_tiers!(checkers_of_repeating_links_agree_with_the_reference, 100, 3_000);

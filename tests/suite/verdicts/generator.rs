@@ -45,6 +45,22 @@ const LINKS: Family = Family {
     liveness: &["reliable_delivery"],
 };
 
+/// The links with the properties that concern the copies of a message.
+const REPEATING_LINKS: Family = Family {
+    port: Port::Link,
+    protocols: &[
+        "FairLossLink",
+        "FairLossLink",
+        "FairLossLink",
+        "StubbornLink, links: Stubborn(every: 7ms)",
+        "StubbornLink, links: Stubborn(every: 7ms)",
+        "StubbornLink, links: Stubborn(every: 7ms, acks: true)",
+    ],
+    links: &[""],
+    safety: &[],
+    liveness: &["fair_loss", "finite_duplication", "stubborn_delivery"],
+};
+
 const MULTICAST: Family = Family {
     port: Port::Multicast,
     protocols: &[
@@ -176,6 +192,15 @@ struct Generator {
 pub fn generate(seed: u64) -> Case {
     let mut rng = ChaCha8Rng::seed_from_u64(seed);
     let family = *FAMILIES.choose(&mut rng).expect("there should be a family");
+    generate_in(family, rng, seed)
+}
+
+/// Returns the scenario with the given number in which a link or its workload repeats messages.
+pub fn generate_repetitions(seed: u64) -> Case {
+    generate_in(&REPEATING_LINKS, ChaCha8Rng::seed_from_u64(seed), seed)
+}
+
+fn generate_in(family: &'static Family, mut rng: ChaCha8Rng, seed: u64) -> Case {
     let nodes = rng.random_range(3..=5);
     let crashing = 0..nodes - u32::from(rng.random_ratio(1, 6));
     let victim = rng.random_range(crashing.clone());
@@ -196,7 +221,10 @@ impl Generator {
         let system = format!("nodes: {}, protocol: {protocol}{links}", self.nodes);
         self.has_assumed_links = system.contains("Assumed");
         let network = self.network();
-        let workload = self.workload();
+        let mut workload = self.workload();
+        if self.family.liveness.contains(&"fair_loss") && protocol == "FairLossLink" {
+            workload.push(self.repeated_sends());
+        }
         let requests = workload.len();
         let workload = workload.join(",\n        ");
         let count = self.choose(&[0, 1, 1, 2, 2, 2, 3, 3, 4]);
@@ -295,6 +323,18 @@ impl Generator {
             format!("(at: {}, node: {node}, do: {operation})", self.time(1..latest))
         };
         (0..count).map(request).collect()
+    }
+
+    /// Returns a workload entry that sends one message often enough for `fair_loss`.
+    fn repeated_sends(&mut self) -> String {
+        let receiver = self.other_than(self.victim);
+        let count = self.rng.random_range(90..390);
+        format!(
+            "(at: {}, every: \"200003ns\", count: {count}, numbered: false, node: {}, \
+             do: Send({receiver}, \"again\"))",
+            self.time(0..2),
+            self.victim
+        )
     }
 
     /// Returns the start of a fault, which is usually early and sometimes after `stop.at`.

@@ -67,9 +67,13 @@ impl<M: Payload> Liveness<Port<M>> for FiniteDuplication<M> {
     }
 
     fn summarize(&self, ledger: &Ledger<Self::Key, Self::Data>, _: u64) -> CheckResult {
-        let sent = self.last_sends.keys().filter(|it| ledger.failures().is_correct(it.from));
+        let sent = self.last_sends.keys();
+        let sent =
+            sent.filter(|sent| ledger.failures().is_correct(sent.from) && ledger.can_own(sent.to));
         match sent.count() as u64 {
-            0 => CheckResult::NotExercised("no correct node sent a message".into()),
+            0 => {
+                CheckResult::NotExercised("no correct node sent a message to a correct one".into())
+            }
             count => CheckResult::Held(format!("{} died out", pluralize(count, "message"))),
         }
     }

@@ -3,6 +3,7 @@
 //! The scenario supplies the kind and the schedule of each fault. The trace supplies only first
 //! effects, and the start of a fault that an event triggers.
 
+use std::collections::BTreeSet;
 use std::ops::Range;
 
 use engine::trace::{DropReason, FaultNumber, Trace, TraceEvent, TraceEventKind as Kind};
@@ -43,6 +44,9 @@ pub struct Faults {
     disruptions: Vec<Range<Time>>,
     /// The periods that are not calm if their fault had an effect that the trace does not show.
     hidden_disruptions: Vec<Range<Time>>,
+    /// The global stabilization time, and the ends of the temporary faults other than crashes that
+    /// have had an effect.
+    pub repairs: Vec<Moment>,
 }
 
 /// One activation of a fault.
@@ -59,6 +63,7 @@ impl Faults {
         let mut faults = Faults::default();
         if let Timing::PartiallySynchronous { gst, .. } = scenario.timing {
             faults.disruptions.push(0..gst.as_nanos());
+            faults.repairs.push(Moment::before(gst.as_nanos()));
         }
         faults.add_membership(trace);
         let numbered = (0..).map(FaultNumber).zip(&scenario.faults);
@@ -67,8 +72,16 @@ impl Faults {
         let mut all = Vec::from_iter(all);
         // The effect of a temporary crash depends on the permanent ones.
         all.sort_by_key(|it| (it.during.end != Moment::NEVER, it.during.start));
+        let mut effective = BTreeSet::new();
         for activation in &all {
             let effect = faults.add(activation, &all, scenario.nodes, trace);
+            effective.extend(effect.is_some().then_some(activation.number));
+            if activation.is_temporary
+                && effective.contains(&activation.number)
+                && !matches!(activation.kind, FaultKind::Crash { .. })
+            {
+                faults.repairs.push(activation.during.end);
+            }
             faults.disruptions.extend(effect.filter(|_| activation.is_temporary));
         }
         faults
@@ -260,6 +273,15 @@ impl Faults {
     pub fn joins(&self, node: NodeId) -> impl Iterator<Item = Moment> {
         let ends = self.absences.iter().filter(move |it| it.node == node).map(|it| it.during.end);
         ends.filter(|it| *it != Moment::NEVER)
+    }
+
+    /// Returns the moments at which a node restarts or joins.
+    pub fn starts(&self, node: NodeId) -> impl Iterator<Item = Moment> {
+        let ends = self.outages.iter().filter(move |outage| outage.node == node);
+        let restarts = ends.map(|outage| outage.during.end);
+        restarts
+            .filter(move |end| *end != Moment::NEVER && !self.is_down(node, *end))
+            .chain(self.joins(node))
     }
 
     /// Returns the moments at which crashes end.

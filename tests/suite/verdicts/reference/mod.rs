@@ -6,6 +6,7 @@ mod faults;
 mod history;
 mod messages;
 mod obligations;
+mod repetition;
 mod rpc;
 
 use std::collections::BTreeSet;
@@ -210,6 +211,9 @@ pub fn decide(history: &History, port: Port, assertion: &Assertion) -> Verdict {
         let is_extended = !matches!(claim, Claim::EveryNodeOutputs(..));
         let deadlines = Deadlines { history, within, is_extended, hidden, listed };
         let evidence = match port {
+            Port::Link if repetition::PROPERTIES.contains(&claim.name()) => {
+                repetition::check(claim, &deadlines)
+            }
             Port::Link | Port::Multicast => messages::check(port, claim, &deadlines),
             Port::Rpc => rpc::check(claim, &deadlines),
             Port::Detector => detector::check(claim, &deadlines),

@@ -16,7 +16,7 @@ pub struct Source {
     /// The moment of the source's own trigger.
     pub since: Moment,
     /// The moment at which the source fails.
-    until: Moment,
+    pub until: Moment,
 }
 
 impl Source {
@@ -111,7 +111,7 @@ pub struct Deadlines<'a> {
 
 impl Deadlines<'_> {
     /// Returns the periods that follow a calm period longer than the limit, without their starts.
-    fn overdue(&self, owner: NodeId, source: &Source) -> Vec<Range<Time>> {
+    pub fn overdue(&self, owner: NodeId, source: &Source) -> Vec<Range<Time>> {
         if !self.is_extended {
             return Vec::from_iter(std::iter::once(self.within..Time::MAX));
         }
@@ -122,7 +122,7 @@ impl Deadlines<'_> {
     }
 
     /// Returns whether an obligation that stays open until `closed` is violated.
-    fn is_missed(&self, owner: NodeId, sources: &[Source], closed: Moment) -> bool {
+    pub fn is_missed(&self, owner: NodeId, sources: &[Source], closed: Moment) -> bool {
         let mut takes_over = sources[0].since;
         sources.iter().any(|source| {
             let end = closed.min(source.until);
@@ -194,7 +194,7 @@ impl Deadlines<'_> {
     }
 
     /// Returns the verdict of a property whose triggers were all closed by waivers.
-    fn without_obligations(&self, results: &[(NodeId, Moment)]) -> Verdict {
+    pub fn without_obligations(&self, results: &[(NodeId, Moment)]) -> Verdict {
         let History { stop, horizon, faults, .. } = self.history;
         let has_result = |obtained_by: Time, correct_until: Time| {
             results.iter().any(|&(node, moment)| {
@@ -213,12 +213,20 @@ impl Deadlines<'_> {
         }
     }
 
+    /// Returns whether the run shows that a property stays true after the trigger `since`.
+    pub fn has_lasted(&self, since: Moment) -> bool {
+        let History { stop, idle_since, ref faults, .. } = *self.history;
+        let correct = Vec::from_iter(self.history.correct_nodes(Moment::before(stop)));
+        let calm = faults.calm_periods(since.at, &correct, self.hidden);
+        idle_since <= stop
+            || calm.iter().any(|it| it.start.saturating_add(self.within) < stop && stop < it.end)
+    }
+
     /// Decides a property that must eventually stay true.
     pub fn check_conditions(&self, conditions: &[Condition]) -> Evidence {
-        let History { stop, horizon, idle_since, ref faults, .. } = *self.history;
+        let History { stop, horizon, ref faults, .. } = *self.history;
         let mut violations = Vec::new();
         let (mut is_met, mut is_early, mut may_fail_later) = (false, false, false);
-        let correct = Vec::from_iter(self.history.correct_nodes(Moment::before(stop)));
         for Condition { owner, source, false_during } in conditions {
             let waived = faults.faulty_from(*owner, source.since).min(source.until).at;
             let overdue = self.overdue(*owner, source);
@@ -235,12 +243,7 @@ impl Deadlines<'_> {
                 violations.push(vec![*owner]);
             } else if waived <= stop {
                 continue;
-            } else if idle_since <= stop
-                || faults
-                    .calm_periods(source.since.at, &correct, self.hidden)
-                    .iter()
-                    .any(|it| it.start.saturating_add(self.within) < stop && stop < it.end)
-            {
+            } else if self.has_lasted(source.since) {
                 is_met = true;
             } else {
                 is_early = true;
