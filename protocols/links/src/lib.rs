@@ -29,6 +29,7 @@ mod shared;
 pub mod standalone;
 mod storage;
 mod stubborn;
+mod suspension;
 pub mod tcp;
 
 pub use any::{AnyLink, WireMessage, framed_message, is_acknowledgment};

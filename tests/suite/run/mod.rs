@@ -7,6 +7,7 @@ mod edits;
 mod environment_links;
 pub mod explanations;
 mod fault_reports;
+mod futile_retransmissions;
 mod message_sizes;
 mod payloads;
 mod reports;

@@ -3,7 +3,7 @@
 use kernel::time::{LocalTime, SimDuration};
 
 /// A deadline that never passes.
-pub(super) const NEVER: LocalTime = LocalTime::from_nanos(i64::MAX);
+pub(crate) const NEVER: LocalTime = LocalTime::from_nanos(i64::MAX);
 
 /// A message or a segment that has been sent but not yet acknowledged.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]

@@ -6,6 +6,7 @@ use kernel::prelude::*;
 
 use super::port::ConnectionId;
 use crate::Retransmit;
+use crate::arq::unacked::NEVER;
 
 /// At most one wakeup per connection, no later than the connection's earliest deadline.
 ///
@@ -28,7 +29,7 @@ impl Wakeups {
         wakeup: &mut Option<LocalTime>,
     ) {
         if let Some(deadline) = deadline
-            && wakeup.is_none_or(|wakeup| deadline < wakeup)
+            && deadline < wakeup.unwrap_or(NEVER)
         {
             self.cancel(id, wakeup.replace(deadline));
             self.entries.insert((deadline, id));

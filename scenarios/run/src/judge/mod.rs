@@ -62,7 +62,8 @@ pub struct Run {
     pub continuation: Option<Extent>,
     /// Whether the limit of the continuation came before a timer that it waited for.
     pub(crate) has_unfired_timer: bool,
-    /// Whether the run ended idle while links were retransmitting to unreachable peers.
+    /// Whether the run ended idle while links were retransmitting to unreachable peers, or has
+    /// suspended such retransmissions.
     pub has_stalled_links: bool,
     /// The most frequent step at the end of a run that reached an event limit.
     #[doc(hidden)]

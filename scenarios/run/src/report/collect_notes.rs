@@ -10,6 +10,7 @@ use kernel::time::{SimDuration, SimTime};
 use registry::marks;
 use registry::metrics::{
     BYTES_PER_REQUEST, Coverage, IGNORED_REQUESTS, LINK_OVERHEAD, MESSAGES_PER_REQUEST,
+    counts_retransmissions,
 };
 
 use super::Note;
@@ -59,6 +60,7 @@ fn collect(scenario: &Scenario, run: &Run) -> Vec<Note> {
         notes.push(Note::Fragmented { messages: counters.fragmented });
     }
     notes.extend(spurious_retransmissions(scenario, run));
+    notes.extend(endless_retransmissions(scenario, run));
     notes.extend(cost_notes(scenario, run));
     let measures_operations = run.metrics.operations.iter().any(|it| scenario.uses_metric(it.0));
     if let Some(client) = run.blocked_client
@@ -224,6 +226,13 @@ fn omitted_operations(scenario: &Scenario, run: &Run) -> Vec<Note> {
         }
     }
     notes
+}
+
+/// Names an asserted metric that omits some futile retransmissions.
+fn endless_retransmissions(scenario: &Scenario, run: &Run) -> Option<Note> {
+    let mut names = scenario.used_metrics().map(|used| used.metric.name);
+    let metric = names.find(|name| run.has_stalled_links && counts_retransmissions(name))?;
+    Some(Note::EndlessRetransmission { metric: metric.to_owned() })
 }
 
 /// Spurious retransmissions get a note if they are at least one in this many messages. Their

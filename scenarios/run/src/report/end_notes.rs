@@ -4,7 +4,6 @@ use engine::sim::{Limits, StopReason};
 use format::{MetricExpr, Scenario, StopWhen, TimeWindow};
 use registry::metrics::{
     BYTES_PER_REQUEST, LINK_OVERHEAD, MESSAGES_PER_REQUEST, MESSAGES_PER_SECOND, WORKLOAD_SENDS,
-    counts_retransmissions,
 };
 
 use super::Note;
@@ -128,11 +127,6 @@ fn stop_note(scenario: &Scenario, run: &Run) -> Option<Note> {
             limit_bytes: stop.memory,
         }),
         StopReason::Panicked => run.later_error.clone().map(|message| Note::LaterError { message }),
-        StopReason::Quiescent if run.has_stalled_links => {
-            let mut names = scenario.used_metrics().map(|it| it.metric.name);
-            let metric = names.find(|it| counts_retransmissions(it))?.to_owned();
-            Some(Note::EndlessRetransmission { metric })
-        }
         StopReason::Time | StopReason::Quiescent => None,
     }
 }

@@ -131,8 +131,8 @@ pub enum Note {
     )]
     SpuriousRetransmissions { retransmissions: u64, messages: u64 },
     #[display(
-        "`{metric}` is counted until the protocol is idle; the links would retransmit to \
-         unreachable nodes forever"
+        "`{metric}` counts only the first retransmissions to unreachable nodes; the links would \
+         retransmit to them forever"
     )]
     EndlessRetransmission { metric: String },
     #[display(

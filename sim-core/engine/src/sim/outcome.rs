@@ -449,7 +449,7 @@ pub struct SimOutcome {
     /// Verdicts on the properties, in the order in which they were added.
     pub verdicts: Vec<PropertyVerdict>,
     /// Whether the run ended idle while links were retransmitting to peers that they can never
-    /// reach.
+    /// reach, or has suspended such retransmissions.
     pub has_stalled_links: bool,
     /// Whether the nodes have received every request that a longer run would issue.
     pub has_workload_ended: bool,

@@ -2,6 +2,7 @@
 
 use core::any::Any;
 use core::fmt::Display;
+use std::collections::BTreeSet;
 
 use serde::Serialize;
 
@@ -24,6 +25,18 @@ pub struct LinkReports {
     /// The events that the link layer has reported during this handler, or `None` if the driver
     /// does not record them.
     pub log: Option<LinkLog>,
+    /// The retransmissions of the link's current timeout, or `None` if the driver suspends none.
+    pub retransmissions: Option<Retransmissions>,
+}
+
+/// The exchange through which a driver suspends the futile retransmissions of a link.
+#[derive(Clone, Debug, Default)]
+pub struct Retransmissions {
+    /// The peers to which the link must not retransmit. It keeps their messages without a deadline,
+    /// and retransmits them at its first timeout at which the peer is no longer listed.
+    pub suspended: BTreeSet<NodeId>,
+    /// The peers for which a retransmission was due, including suspended ones. The link adds them.
+    pub due: Vec<NodeId>,
 }
 
 /// The events that the link layer reports during one handler.

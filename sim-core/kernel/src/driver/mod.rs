@@ -9,6 +9,7 @@ mod state;
 pub use adversary::{Adversary, Twin};
 pub use host::{FileCorruption, HostEnv, Kills, ReadCounts};
 pub use link::{
-    LinkEvent, LinkLog, LinkMessage, LinkReports, LinkState, NeededWords, PeerFilter, SendQueues,
+    LinkEvent, LinkLog, LinkMessage, LinkReports, LinkState, NeededWords, PeerFilter,
+    Retransmissions, SendQueues,
 };
 pub use state::StatePart;

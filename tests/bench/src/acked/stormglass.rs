@@ -26,7 +26,7 @@ pub fn run(nodes: u32, runs: u64, check_properties: bool) -> Sample {
     };
     let mut sim = Sim::new(template.clone(), program);
     sim.watch_link(LinkProbe {
-        is_timer: |timer| matches!(timer, Either::Right(_)),
+        timer: Either::Right(links::Retransmit),
         state: |stack: &Stack<_, AnyLink<_, _>>| Some(&stack.lower),
         needed_words: Some(|stack, from, frame| stack.lower.needed_words(from, frame)),
     });

@@ -375,6 +375,15 @@ impl<M: Payload> Connection<M> {
         Ok(())
     }
 
+    pub(super) fn is_retransmission_due(&self, cx: &Context<'_, M>) -> bool {
+        cx.is_due(self.timer.deadline)
+    }
+
+    /// Changes the deadline of the retransmission timer, if that is running.
+    pub(super) fn move_retransmission(&mut self, deadline: LocalTime) {
+        self.timer.deadline = self.timer.deadline.and(Some(deadline));
+    }
+
     /// Counts the timeouts from when the latest segment leaves this host.
     fn wait_for_uplink(&mut self) {
         let Some(leaves_at) = self.leaves_at.take() else { return };

@@ -4,8 +4,10 @@ mod connection;
 
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
 
 use kernel::prelude::*;
+use kernel::property::Ignored;
 
 use super::ephemeral_ports::EphemeralPorts;
 use super::port::{CloseReason, ConnectionId, SocketEvent, SocketRequest, Sockets};
@@ -13,6 +15,8 @@ use super::segment::{Control, Header, Segment, Token};
 use super::settings::{MIN_WINDOW, TcpSettings};
 use super::wakeups::Wakeups;
 use crate::Retransmit;
+use crate::arq::unacked::NEVER;
+use crate::suspension::SuspendedPeers;
 use connection::{Connection, Context, State, Status};
 
 /// The TCP layer of one node, which is both a client and a server.
@@ -30,6 +34,7 @@ pub struct Tcp<M> {
     /// The latest connection from this node to itself.
     loopback: Option<ConnectionId>,
     wakeups: Wakeups,
+    suspended: Ignored<SuspendedPeers>,
 }
 
 impl<M> Tcp<M> {
@@ -47,6 +52,7 @@ impl<M> Tcp<M> {
             ports: BTreeMap::new(),
             loopback: None,
             wakeups: Wakeups::default(),
+            suspended: Ignored(SuspendedPeers::new()),
         }
     }
 
@@ -107,13 +113,39 @@ impl<M: Payload> Tcp<M> {
             Event::Indication(Arrival { from, msg }) => self.on_segment(from, msg, cx),
             Event::Timer(Retransmit) => {
                 self.wakeups.on_timer();
+                self.resume_connections(cx);
                 while let Some(id) = self.wakeups.pop_due(now) {
+                    self.skip_suspended_retransmission(id, cx);
                     self.update(id, cx, Connection::on_wakeup);
                 }
             }
         }
         self.accept_queued(cx);
         self.wakeups.update_timer(now, &mut cx.fx);
+    }
+
+    /// Keeps a connection from retransmitting to a suspended peer. It still expires on time.
+    fn skip_suspended_retransmission(&mut self, id: ConnectionId, cx: &mut Context<'_, M>) {
+        if let Some(connection) = self.connections.get_mut(&id)
+            && self.settings.keeps_connections()
+            && connection.is_retransmission_due(cx)
+            && self.suspended.skips(connection.peer, cx.fx.env())
+        {
+            connection.move_retransmission(NEVER);
+        }
+    }
+
+    /// Makes the retransmissions to the peers that are no longer suspended due.
+    fn resume_connections(&mut self, cx: &mut Context<'_, M>) {
+        for peer in self.suspended.take_resumed(cx.fx.env()) {
+            let own = self.connections.iter().filter(|(_, connection)| connection.peer == peer);
+            for id in Vec::from_iter(own.map(|(id, _)| *id)) {
+                self.update(id, cx, |connection, cx| {
+                    connection.move_retransmission(cx.now);
+                    Ok(())
+                });
+            }
+        }
     }
 
     fn on_request(&mut self, request: SocketRequest<M>, cx: &mut Context<'_, M>) {

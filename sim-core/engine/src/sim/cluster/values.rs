@@ -55,6 +55,9 @@ pub trait Values {
     /// Stores the program's lifecycle timer, if it has one. Returns its slot and its hash.
     fn create_lifecycle_timer(&mut self) -> Option<(TimerSlot, u64)>;
 
+    /// Stores the timer of the link, if there is one. Returns its slot and its hash.
+    fn create_link_timer(&mut self) -> Option<(TimerSlot, u64)>;
+
     /// Returns whether a slow disk delays a write. See
     /// [`Disk::waits_for_device`](kernel::disk::Disk::waits_for_device).
     fn waits_for_device(&self, write: WriteSlot) -> bool;
@@ -80,7 +83,7 @@ pub(in crate::sim) struct TypedValues<P: Node> {
     pub randomize: fn(&mut Req<P::Offers>, u64),
     pub correlate: Option<Correlate<P::Offers>>,
     pub is_metric_sample: fn(&Ind<P::Offers>) -> bool,
-    pub is_link_timer: fn(P::Timer) -> bool,
+    pub link_timer: Option<P::Timer>,
 }
 
 /// The first request of a job, and the function that derives its repetitions.
@@ -101,7 +104,7 @@ impl<P: Node> TypedValues<P> {
             randomize: |_, _| (),
             correlate: None,
             is_metric_sample: |_| false,
-            is_link_timer: |_| false,
+            link_timer: None,
         }
     }
 
@@ -213,7 +216,7 @@ impl<P: Node> Values for TypedValues<P> {
     }
 
     fn is_link_timer(&self, slot: TimerSlot) -> bool {
-        (self.is_link_timer)(*self.timers.get(slot))
+        self.link_timer == Some(*self.timers.get(slot))
     }
 
     fn is_same_timer(&self, first_slot: TimerSlot, second_slot: TimerSlot) -> bool {
@@ -222,6 +225,11 @@ impl<P: Node> Values for TypedValues<P> {
 
     fn create_lifecycle_timer(&mut self) -> Option<(TimerSlot, u64)> {
         let timer = P::hooks().lifecycle_timer?;
+        Some((self.timers.insert(timer), digest(&timer).hash))
+    }
+
+    fn create_link_timer(&mut self) -> Option<(TimerSlot, u64)> {
+        let timer = self.link_timer?;
         Some((self.timers.insert(timer), digest(&timer).hash))
     }
 

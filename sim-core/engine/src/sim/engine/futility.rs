@@ -115,13 +115,16 @@ impl AnyEngine<'_> {
     /// Returns whether futile retransmissions can still start a fault, for which the run must wait.
     #[cold]
     pub(super) fn can_links_trigger(&self) -> bool {
-        self.timers.armed_nodes().any(|node| {
-            self.local_link(node).is_some_and(|link| {
-                let reaches = self.reachability(node, link, Direction::Outgoing);
-                let arrives = !link.retransmits_only_to(&|peer| !reaches(peer));
-                let is_up = |other| self.processes.is_up(other);
-                self.faults.can_retransmissions_trigger(node, link, arrives, is_up)
-            })
+        self.timers.armed_nodes().any(|node| self.can_link_trigger(node))
+    }
+
+    /// Returns whether the futile retransmissions of one node can still start a fault.
+    pub(super) fn can_link_trigger(&self, node: NodeId) -> bool {
+        self.local_link(node).is_some_and(|link| {
+            let reaches = self.reachability(node, link, Direction::Outgoing);
+            let arrives = !link.retransmits_only_to(&|peer| !reaches(peer));
+            let is_up = |other| self.processes.is_up(other);
+            self.faults.can_retransmissions_trigger(node, link, arrives, is_up)
         })
     }
 
@@ -148,16 +151,32 @@ impl AnyEngine<'_> {
     }
 
     fn is_stalled(&self, node: NodeId) -> bool {
+        self.local_link(node)
+            .is_some_and(|link| link.retransmits_only_to(&self.futility(node, link)))
+    }
+
+    /// Returns those of the `peers` to which the retransmissions of `node` are futile.
+    pub(super) fn futile_peers(
+        &self,
+        node: NodeId,
+        peers: impl IntoIterator<Item = NodeId>,
+    ) -> BTreeSet<NodeId> {
         let Some(link) = self.local_link(node) else {
-            return false;
+            return BTreeSet::new();
         };
+        let is_futile = self.futility(node, link);
+        peers.into_iter().filter(|peer| is_futile(*peer)).collect()
+    }
+
+    /// Returns a test of whether the retransmissions of `node` to a peer are futile.
+    fn futility(&self, node: NodeId, link: &dyn LinkState) -> impl Fn(NodeId) -> bool {
         let reaches = self.reachability(node, link, Direction::Outgoing);
         let hears = self.reachability(node, link, Direction::Incoming);
-        let has_everything = |peer| {
+        let has_everything = move |peer| {
             let receiver = self.local_link(peer).filter(|_| !self.can_alter_frames(node));
             receiver.is_some_and(|receiver| link.repeats_only_duplicates(node, peer, receiver))
         };
-        link.retransmits_only_to(&|peer| !reaches(peer) || !hears(peer) && has_everything(peer))
+        move |peer| !reaches(peer) || !hears(peer) && has_everything(peer)
     }
 
     /// Returns whether a duplicate from `node` can arrive as a new message.
@@ -227,7 +246,7 @@ impl AnyEngine<'_> {
     }
 
     /// Returns whether no direct message from `from` will ever reach `to`.
-    fn is_cut(&self, from: NodeId, to: NodeId) -> bool {
+    pub(super) fn is_cut(&self, from: NodeId, to: NodeId) -> bool {
         from != to
             && (self.step.env.overlay.neighbor_index(from, to).is_none()
                 || self.faults.blocks_forever(from, to)

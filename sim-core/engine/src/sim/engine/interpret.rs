@@ -227,7 +227,7 @@ impl AnyEngine<'_> {
         self.cluster.values_mut().free(indication);
     }
 
-    fn arm_timer(
+    pub(super) fn arm_timer(
         &mut self,
         node: NodeId,
         slot: TimerSlot,
