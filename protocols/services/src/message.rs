@@ -11,7 +11,11 @@ use serde::{Deserialize, Serialize, Serializer};
 
 use crate::Rows;
 
-/// A message that is sent without a connection.
+/// The kinds of the datagrams that belong to a call. Replication and autoscaling repeat their own
+/// messages, and a late copy of one would be out of date.
+pub(super) const CALL_KINDS: &[&str] = &["Request", "Reply", "Cancel", "Chunk", "WithBody"];
+
+/// A message that is sent without a simulated connection.
 #[payload]
 #[derive(Display)]
 // If a type's serde name is `Either`, the message kind is taken from the inner value.

@@ -16,6 +16,7 @@ use rpc::RetryRpcSettings;
 use super::framing::Framing;
 use super::graph::{Builder, ServiceList, SharedGraph};
 use super::instance::Instance;
+use super::message::CALL_KINDS;
 use super::program::BODY_MAX;
 use super::queue::QueueLayer;
 use super::settings::ServiceSettings;
@@ -207,6 +208,7 @@ impl ProtocolSpec for ServicesSettings {
     fn instrumentation(&self) -> Instrumentation {
         Instrumentation {
             has_tls: self.graph.services.iter().any(|it| it.settings.tcp.tls != Tls::Off),
+            retransmitted_kinds: CALL_KINDS,
             labels: Some(Box::new(self.graph.clone())),
             ..Instrumentation::default()
         }

@@ -63,7 +63,7 @@ pub enum Policy {
         strategy: LoadBalancing,
     },
     /// Waits for a connection from a pool. Without a pool, each request and response is a single
-    /// datagram.
+    /// message, which is sent again if it is lost, unless the scenario states its `links`.
     Pool(PoolSettings),
 }
 

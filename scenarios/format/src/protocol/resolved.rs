@@ -10,6 +10,7 @@ use crate::syntax::file::FileReference;
 use crate::syntax::resolved::RonValue;
 use crate::syntax::scalars::to_unquoted_ron;
 use crate::syntax::variation::FreeSetting;
+use crate::values::field_spans::FieldSpans;
 use crate::values::nodes::renumber;
 
 /// The values of `protocol`, `links`, `topology`, `routing` and `fault_model`. They are opaque, but
@@ -29,6 +30,15 @@ impl ResolvedSettings {
             [shorthand.unwrap_or("protocol"), "links", "topology", "routing", "fault_model"];
         let fields = names.into_iter().filter_map(|it| Some((it, f.resolved_value(it)?.clone())));
         ResolvedSettings { fields: Arc::new(RonValue::Struct("", fields.collect())), shorthand }
+    }
+
+    /// Makes every saved copy state `links` if the scenario does, even as the default, and omit them
+    /// otherwise.
+    pub(crate) fn keep_links_as_written(&mut self, spans: &FieldSpans) {
+        match self.fields_mut().field_mut("links") {
+            Some(links) if spans.links.is_some() => _ = links.expand_default(),
+            _ => self.fields_mut().remove("links"),
+        }
     }
 
     pub(crate) fn field(&self, name: &str) -> Option<&RonValue> {

@@ -125,6 +125,10 @@ pub(super) fn parse_scenario(
         stated_trace: trace,
         origin: Arc::new(origin),
     };
+    // With such a protocol, stating the default links asks for datagrams.
+    if !scenario.protocol.instrumentation.retransmitted_kinds.is_empty() {
+        scenario.environment.settings.keep_links_as_written(&spans);
+    }
     if spans.stop_at.is_none() {
         scenario.environment.stop.at = scenario.default_stop().at;
     }

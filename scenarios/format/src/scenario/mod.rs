@@ -280,6 +280,16 @@ impl Scenario {
         }
     }
 
+    /// Returns the kinds of the messages that the network retransmits, as TCP would. Stated `links`
+    /// replace that transport.
+    #[must_use]
+    pub fn retransmitted_kinds(&self) -> &'static [&'static str] {
+        match self.settings.field("links") {
+            Some(_) => &[],
+            None => self.protocol.instrumentation.retransmitted_kinds,
+        }
+    }
+
     /// Returns the maximum size of a packet in bytes, or `None` if messages do not travel in
     /// datagrams.
     pub fn mtu(&self) -> Option<u32> {

@@ -41,6 +41,7 @@ pub(super) fn network(scenario: &Scenario, latency: LatencyMode) -> sim::Network
     } else if scenario.protocol.entry.info.has_own_transport {
         network.has_own_headers = Some(links::tcp::is_segment_kind);
     }
+    network.retransmitted_kinds = scenario.retransmitted_kinds();
     network.checksum = scenario.network.checksum || scenario.links.is_encrypted();
     if let Timing::PartiallySynchronous { gst, bound } = scenario.timing
         && latency == LatencyMode::Configured

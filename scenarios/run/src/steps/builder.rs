@@ -60,6 +60,8 @@ struct Builder<'a, 's> {
     /// The copies of each [`LinkEvent::Sent`], by its number.
     copies: BTreeMap<usize, Range<usize>>,
     packets: BTreeMap<u64, Packet>,
+    /// The packet of each drop, by its event.
+    dropped: BTreeMap<u64, u64>,
     /// The messages that a link may still pass to the protocol, by sender, receiver and hash.
     awaited: BTreeMap<(NodeId, NodeId, u64), VecDeque<usize>>,
     /// The latest step of the protocol on each node.
@@ -97,6 +99,7 @@ pub(super) fn build<'a>(scenario: &Scenario, trace: &'a Trace) -> Steps<'a> {
         handlers: BTreeMap::new(),
         copies: BTreeMap::new(),
         packets: BTreeMap::new(),
+        dropped: BTreeMap::new(),
         awaited: BTreeMap::new(),
         latest: BTreeMap::new(),
         byzantine: BTreeSet::new(),
@@ -263,6 +266,9 @@ impl<'a> Builder<'a, '_> {
     }
 
     fn add_network_event(&mut self, event: &TraceEvent, packet: u64) {
+        if let Kind::Drop { .. } = event.kind {
+            self.dropped.insert(event.id, packet);
+        }
         let Some(packet) = self.packets.get(&packet) else { return };
         self.steps.link_traffic.extend(packet.is_control.then_some(event.id));
         for (message, _) in &packet.messages {
@@ -454,7 +460,10 @@ impl<'a> Builder<'a, '_> {
         Frame { messages: frame, segment, is_flooded }: Frame<'_>,
     ) {
         let mut carried = Vec::new();
-        if self.steps.has_links {
+        if let Some(lost) = self.dropped.get(&event.cause).and_then(|lost| self.packets.get(lost)) {
+            // The network has sent a lost message again.
+            carried.extend(lost.messages.iter().map(|(message, _)| *message));
+        } else if self.steps.has_links {
             for copies in frame.iter().filter_map(|it| self.copies.get(it)) {
                 let is_addressed = |it: &usize| is_flooded || self.steps.messages[*it].to == to;
                 carried.extend(copies.clone().filter(is_addressed));

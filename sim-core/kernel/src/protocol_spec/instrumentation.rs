@@ -26,6 +26,9 @@ pub struct Instrumentation {
     pub starts_own_operations: bool,
     /// Whether the protocol uses TLS. Only the handshake is modeled.
     pub has_tls: bool,
+    /// The kinds of the messages that stand for writes to a TCP connection that is not simulated.
+    /// The network retransmits a lost one, unless the scenario states its `links`.
+    pub retransmitted_kinds: &'static [&'static str],
 }
 
 /// The parts of a system that can be measured separately.

@@ -64,6 +64,7 @@ impl AnyEngine<'_> {
         }
         let is_silent = |node| !self.timers.has_protocol_timer(node) && self.is_stalled(node);
         self.net.copies_in_flight() == copies
+            && self.net.resends.is_empty()
             && self.processes.pending_inputs() == inputs
             && self.faults.mute_nodes().next().is_some()
             && self.timers.armed_nodes().all(|it| self.faults.never_sends(it) || is_silent(it))

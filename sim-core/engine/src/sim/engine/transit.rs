@@ -338,6 +338,9 @@ impl AnyEngine<'_> {
         };
         *counter += 1;
         self.drop_copy_as(kind, to, slot, reason);
+        if !self.net.model().retransmitted_kinds.is_empty() {
+            self.resend_later(to, slot, reason);
+        }
     }
 
     fn drop_copy_as(

@@ -26,6 +26,7 @@ pub fn recorded_steps(
     let mut recording = Recording {
         trace,
         ambiguous: ambiguous_texts(trace),
+        resent_drops: resent_drops(trace),
         steps: Vec::new(),
         latest: BTreeMap::new(),
         crashes: BTreeMap::new(),
@@ -109,9 +110,24 @@ fn ambiguous_texts(trace: &Trace) -> BTreeSet<&str> {
     messages.map(|(text, _)| text.as_str()).filter(|text| !seen.insert(*text)).collect()
 }
 
+/// Returns the drops after which the network sent the message again. To the nodes, it was only late.
+fn resent_drops(trace: &Trace) -> BTreeSet<u64> {
+    let mut drops = BTreeSet::new();
+    let mut resent = BTreeSet::new();
+    for event in &trace.events {
+        match event.kind {
+            Kind::Drop { .. } => _ = drops.insert(event.id),
+            Kind::Send { .. } => resent.extend(drops.take(&event.cause)),
+            _ => (),
+        }
+    }
+    resent
+}
+
 struct Recording<'t> {
     trace: &'t Trace,
     ambiguous: BTreeSet<&'t str>,
+    resent_drops: BTreeSet<u64>,
     steps: Vec<InterleavingStep>,
     /// The latest handler of each node.
     latest: BTreeMap<NodeId, Handler>,
@@ -160,6 +176,7 @@ impl<'t> Recording<'t> {
             Kind::Duplicate { to, text, .. } => {
                 self.push(event, StepAction::Duplicate(node), to, Some(text))
             }
+            Kind::Drop { .. } if self.resent_drops.contains(&event.id) => (),
             Kind::Drop { peer, text, reason, .. } if peer != node => {
                 self.add_drop(event, peer, text, reason)
             }

@@ -42,6 +42,8 @@ pub struct NetworkModel {
     pub header_bytes: u32,
     /// Selects the frames that include their own headers, by their kind, if only some do.
     pub has_own_headers: Option<fn(&str) -> bool>,
+    /// The kinds of the messages that are sent again if the network loses them, as by TCP.
+    pub retransmitted_kinds: &'static [&'static str],
     /// The maximum size of a packet in bytes, including its header. A larger message is fragmented,
     /// and is lost if one of its fragments is. `None` means that every message is one packet, and
     /// that its size is unlimited.
@@ -112,6 +114,7 @@ impl NetworkModel {
             downlinks: HostLimits::default(),
             header_bytes: HEADER_BYTES,
             has_own_headers: None,
+            retransmitted_kinds: &[],
             mtu: None,
             checksum: true,
             buffer_during_partition: false,

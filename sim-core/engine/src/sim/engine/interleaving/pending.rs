@@ -148,6 +148,7 @@ impl AnyEngine<'_> {
         self.faults.end_all();
         self.net.clear_futility();
         self.flush_network();
+        self.discard_resends();
         self.resume_all_retransmissions();
         let mut pending = Pending { requests_left: MAX_REQUESTS, ..Pending::default() };
         self.hold_queued_events(&mut pending, false);
