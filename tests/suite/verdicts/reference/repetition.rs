@@ -160,6 +160,16 @@ fn stubborn_delivery(messages: &[Copies], deadlines: &Deadlines<'_>) -> Evidence
         }
     }
     let mut otherwise = stays_true(last_first_send, is_repeated, has_waiver, deadlines);
+    // The continuation can deliver a second copy.
+    if !is_repeated
+        && history.simulated.at > history.stop
+        && messages.iter().any(|copies| copies.deliveries.len() > 1)
+    {
+        otherwise.allowed.insert(Outcome::Inconclusive);
+        if otherwise.allowed.len() > 1 {
+            otherwise.abstention = Some(Abstention::LengthOfContinuation);
+        }
+    }
     if may_fail_later {
         otherwise.allowed.insert(Outcome::Violated);
         otherwise.abstention = Some(Abstention::LengthOfContinuation);
@@ -180,6 +190,7 @@ fn stays_true(
     let is_settled =
         is_silent_at_stop(history) && calm.iter().any(|period| period.contains(&history.stop));
     match trigger {
+        _ if has_waiver && correct.is_empty() => Outcome::Inconclusive.into(),
         Some(trigger) if is_exercised && deadlines.has_lasted(trigger) => Outcome::Holds.into(),
         // The silence counts only if the run ends in it.
         Some(_) if is_exercised && is_settled && history.simulated.at > history.stop => {
