@@ -111,7 +111,7 @@ fn changes_of_counts_fit_in_a_message(seeds: u64) {
             let records = String::from_iter((0..=100_000 / length).map(publish));
             let pipeline = if seed % 3 < 2 { "groups: 2, pipeline: true," } else { "" };
             assert_fits(&format!(
-                r#"seed: {seed}, nodes: 8, protocol: {protocol}({pipeline} consumers: 2,
+                r#"seed: {seed}, nodes: 8, protocol: {protocol}({pipeline} brokers: 3, consumers: 2,
                     counts: true, commit: WithResult, partitions: 1, batch: 500),
                 workload: [{records} (at: 4s, node: 7, do: Replay()), (at: 5s, node: 7, do: Publish)],
                 expect: ["eventually every_publish_answered within 2s"], stop: (at: 8s)"#
