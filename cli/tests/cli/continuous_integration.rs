@@ -65,7 +65,8 @@ fn reports_point_at_the_failing_assertion() {
         );
         assert_eq!(code, Some(1), "{output}");
         assert!(output.contains("\n::error file=cast.ron,line=9,title=cast/lossy::"), "{output}");
-        let base = if command.starts_with("run") { "cast failure" } else { "cast pass" };
+        // The output of a passing search lists the faults that it did not try.
+        let base = if command.starts_with("run") { "cast failure" } else { "cast system-out" };
         assert_eq!(
             junit_cases(&directory.path().join("out/junit.xml")),
             [base, "cast/lossy failure"]

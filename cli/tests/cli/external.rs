@@ -216,6 +216,35 @@ def handle(body):
     project.expect(&format!("{command} -- c999"), 1, &["ended with timeout"]);
 }
 
+/// Each request causes `own` messages, to any node including the sender, and may be forwarded.
+#[test]
+fn messages_per_operation_counts_every_message_between_servers_and_no_other() {
+    if !has_python_and_ptrace() {
+        return;
+    }
+    let project = Project::with_handler(
+        r#"
+def handle(body):
+    own, server = int(sys.argv[1]), sys.argv[2]
+    if body["type"] != "echo":
+        return None
+    if server not in ("any", me):
+        print(json.dumps({**message, "dest": server}), flush=True)
+        return None
+    for index in range(own):
+        send(f"n{index % 3}", type="note")
+    return {"echo": body["echo"]}
+"#,
+    );
+    for (own, server) in [(0, "n0"), (1, "any"), (4, "n2")] {
+        let command =
+            format!("maelstrom -w echo --bin ./node --nodes 3 --time-limit 2 -- {own} {server}");
+        let output = project.expect(&command, 0, &[]);
+        let value = output.split("messages_per_operation = ").nth(1).unwrap();
+        assert_eq!(value.split_whitespace().next(), Some(own.to_string().as_str()), "{output}");
+    }
+}
+
 #[test]
 fn misbehaving_programs_are_reported() {
     if !has_python_and_ptrace() {

@@ -92,13 +92,14 @@ fn service_graph_shows_load_and_errors_within_a_window() {
     fs::write(dir.join("shop.ron"), scenario).expect("writing the file should succeed");
     run_successfully(dir, &["run", "shop.ron"]);
     let plot = |options: &[&'static str]| [&["plot", "latest", "--graph"], options].concat();
-    for (window, name, errors) in [
-        (&[][..], "whole.svg", "50% errors"),
-        (&["--until", "1s"], "before.svg", "0% errors"),
-        (&["--from", "1s"], "after.svg", "100% errors"),
+    for (window, name, rate, errors) in [
+        // The 20 requests span 1.9 s.
+        (&[][..], "whole.svg", "11 calls/s", "50% errors"),
+        (&["--until", "1s"], "before.svg", "10 calls/s", "0% errors"),
+        (&["--from", "1s"], "after.svg", "10 calls/s", "100% errors"),
     ] {
         let svg = to_text(&render_twice(dir, &plot(window), name));
-        for text in ["client", "api", "db", "2 nodes", "10 calls/s", errors] {
+        for text in ["client", "api", "db", "2 nodes", rate, errors] {
             assert!(svg.contains(&format!(">{text}<")), "{text} is missing from {svg}");
         }
     }

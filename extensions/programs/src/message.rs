@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use hosted_rust::{Context, StateMachine};
 use kernel::id::NodeId;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
@@ -18,6 +19,17 @@ pub struct Message {
     pub dest: String,
     /// The body, as the JSON object that the sender wrote.
     pub body: String,
+}
+
+impl Message {
+    /// Sends the message to a node. Maelstrom does not count a client's messages as traffic between
+    /// the servers, so a mark sets them apart.
+    pub(crate) fn send<M: StateMachine<Message = Message>>(self, to: NodeId, cx: &Context<M>) {
+        if parse_client(&self.src).or(parse_client(&self.dest)).is_some() {
+            cx.mark("client_message_relayed");
+        }
+        cx.send(to, self);
+    }
 }
 
 /// Formats the type of the message, followed by its other fields: `gossip values:[1,2] msg_id:7`.

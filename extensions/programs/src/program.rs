@@ -332,9 +332,9 @@ impl<M: StateMachine<Message = Message>> Program<M> {
         }
         let message = Message { src, dest, body: body.get().to_owned() };
         if let Some(node) = parse_node(&message.dest, self.servers) {
-            self.cx.send(node, message);
+            message.send(node, &self.cx);
         } else if SERVICES.contains(&message.dest.as_str()) && self.servers < self.cx.nodes() {
-            self.cx.send(NodeId(self.servers), message);
+            message.send(NodeId(self.servers), &self.cx);
         } else if parse_client(&message.dest).is_some() {
             return Some(message);
         } else if message.dest == DISK {

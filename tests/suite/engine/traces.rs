@@ -69,7 +69,7 @@ fn trace_bytes_are_platform_independent() {
     hasher.write_bytes(&bytes);
     assert_eq!(
         (run.fingerprint, bytes.len(), hasher.finish()),
-        (0x2cd5_67f7_0d8d_1f38, 4_839, 0xf0f6_7f09_2dd1_3f35),
+        (0x2cd5_67f7_0d8d_1f38, 4_839, 0x1ba7_fccd_c56e_7d88),
     );
 }
 

@@ -339,7 +339,8 @@ fn a_window_has_the_operations_that_started_in_it() {
         let scenario = parse(builtin_registry(), &text);
         let window = scenario.expect[0].kind.expr().unwrap().window;
         let metrics = run_unexplained(&scenario).time_series.window(window).unwrap();
-        let (_, totals) = &metrics.operations[0];
+        let mut tables = metrics.operations.iter();
+        let (_, totals) = tables.find(|(name, _)| *name == "call_latency").unwrap();
         assert_eq!(totals.durations.count() + totals.failed.count(), 15, "{system}");
     }
 }

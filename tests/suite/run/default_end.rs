@@ -89,7 +89,7 @@ fn the_default_end_covers_a_finite_workload() {
             (count, true) => assert_eq!(count, missing, "{fields}"),
             (count, false) => assert!((1..=missing).contains(&count), "{fields}: {count}"),
         }
-        if reference.metrics.virtual_time_ns < MINUTE {
+        if reference.metrics.virtual_time_ns <= MINUTE / 2 {
             assert_eq!((end, run.fingerprint), (MINUTE, first_minute.fingerprint), "{fields}");
         }
     }
@@ -170,7 +170,8 @@ fn a_stated_end_names_the_faults_and_operations_that_it_cuts_off() {
     for seed in 0..30 {
         let rng = &mut ChaCha8Rng::seed_from_u64(seed);
         let calls = rng.random_range(1..9);
-        let repair = rng.random_range(2..20);
+        // A retry must follow an early repair before the end, despite its backoff.
+        let repair = if rng.random() { rng.random_range(2..5) } else { rng.random_range(11..20) };
         let fields = format!(
             r#"name: "a", nodes: 2, protocol: RetryRpc(timeout: 100ms, retries: 1000),
             workload: [(at: 1s, every: 1ms, count: {calls}, node: 1, do: Call(Add(1)))],

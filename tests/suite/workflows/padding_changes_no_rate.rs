@@ -37,7 +37,7 @@ fn system(cost: u32, rng: &mut ChaCha8Rng) -> System {
             rates: &["throughput"],
         },
         System {
-            fields: "nodes: 3, protocol: BestEffortMulticast, links: Assumed(Reliable)".to_owned(),
+            fields: "nodes: 3, protocol: EagerMulticast, links: Assumed(Reliable)".to_owned(),
             request: r#"node: 0, do: Multicast("m")"#,
             late_request: None,
             late_message: r#""0->1 Data #7 by 12s""#,

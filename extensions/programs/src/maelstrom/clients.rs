@@ -104,7 +104,7 @@ impl Server {
                 u32::try_from(client % u64::from(self.settings.servers)).unwrap_or_default(),
             ) {
                 node if node == cx.me() => self.on_response(client, &message.body, cx),
-                node => cx.send(node, message),
+                node => message.send(node, cx),
             }
         }
     }

@@ -54,6 +54,7 @@ pub(crate) const SET_TEMPLATE: Template = Template {
 /// The settings of the protocol `Maelstrom`.
 #[derive(Clone, Debug, Settings)]
 #[settings(validate = MaelstromSettings::validate)]
+#[marks(client_message_relayed = "a client's request or response was passed to another node")]
 pub struct MaelstromSettings {
     /// Interface that the program implements.
     workload: Workload,
@@ -178,7 +179,7 @@ impl StateMachine for MaelstromNode {
             Role::Services(services) => {
                 let mut pick = |count| cx.pick("service", count);
                 if let Some(response) = services.respond(from, &message, cx.elapsed(), &mut pick) {
-                    cx.send(from, response);
+                    response.send(from, cx);
                 }
             }
         }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::{RunEnd, Totals, WorkloadRate};
+use super::{RunEnd, Totals};
 use crate::histogram::Histogram;
 use crate::id::NodeId;
 use crate::time::{SimDuration, SimTime};
@@ -209,6 +209,17 @@ pub enum MeasuredValue {
     /// The value of a [`Rate`](super::Rate) while the workload ran. It accompanies the metric's value
     /// since the start of the run, and replaces it unless a time window is stated.
     Rate(WorkloadRate),
+}
+
+/// The value of a rate in the window of the workload.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct WorkloadRate {
+    /// The start and the end of the window.
+    pub window: [SimTime; 2],
+    /// The numerator and the denominator, which is never zero.
+    pub ratio: (u64, u64),
+    /// Whether only a further request could change the value.
+    pub is_final: bool,
 }
 
 impl Measurement {

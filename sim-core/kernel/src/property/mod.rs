@@ -52,11 +52,13 @@ pub use ledger::{
     Extension, Judge, Ledger, ObligationReport, ObligationStatus, OpenTrigger, Source, Unmet,
 };
 pub use liveness::{Eventually, Liveness, eventually, leads_to};
-pub use metric::{MeasuredValue, Measurement, Metric, MetricKind, MetricUnit, Windowing};
+pub use metric::{
+    MeasuredValue, Measurement, Metric, MetricKind, MetricUnit, Windowing, WorkloadRate,
+};
 pub use observation::{CrashKind, Delayer, Observation};
 pub use operations::Operations;
 pub use quiescence::Quiescence;
-pub use rate::{Rate, WorkloadRate};
+pub use rate::Rate;
 pub use result::{Caveat, CheckResult, Deadline, Description, Violation, ViolationKind, Wait};
 pub use run_end::RunEnd;
 pub use safety::{Context, always};

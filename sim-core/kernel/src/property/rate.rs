@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use super::{MeasuredValue, Measurement, RunEnd};
+use super::{MeasuredValue, Measurement, RunEnd, WorkloadRate};
 use crate::time::{SimDuration, SimTime};
 
 /// One in this many operations may end after the window.
@@ -34,17 +34,6 @@ struct Checkpoint {
     amount: u128,
     /// The available units times nanoseconds.
     capacity: u128,
-}
-
-/// The value of a rate in the window of the workload.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct WorkloadRate {
-    /// The start and the end of the window.
-    pub window: [SimTime; 2],
-    /// The numerator and the denominator, which is never zero.
-    pub ratio: (u64, u64),
-    /// Whether only a further request could change the value.
-    pub is_final: bool,
 }
 
 impl Rate {

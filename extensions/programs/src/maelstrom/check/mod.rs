@@ -171,7 +171,7 @@ pub const METRICS: MetricSpec<MaelstromPort> = MetricSpec {
         Metric::number("operations", "operations that clients started, including the final ones"),
         Metric::number(
             "messages_per_operation",
-            "messages between nodes and services per operation",
+            "messages between nodes and services per operation, without those of clients",
         ),
         Metric::fraction(
             "ok_ratio",

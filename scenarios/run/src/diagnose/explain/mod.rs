@@ -206,8 +206,11 @@ impl Explainer<'_> {
             Target::Panic => Variation::default(),
         };
         let repeated = trial(self.traced, &variation, Probes::recording(options));
-        let fingerprints = [self.extent, repeated.continuation.unwrap_or(repeated.extent())]
-            .map(|it| it.fingerprint);
+        // A repetition that has all events at its stop time can still wait for its timers.
+        let is_short = repeated.metrics.events < self.extent.events;
+        let continuation = repeated.continuation.filter(|_| is_short);
+        let fingerprints =
+            [self.extent, continuation.unwrap_or(repeated.extent())].map(|end| end.fingerprint);
         if fingerprints[0] != fingerprints[1] {
             return Err(RunDivergence { lines: [None, None], fingerprints });
         }

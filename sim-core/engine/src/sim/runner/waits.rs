@@ -42,9 +42,10 @@ impl AnyEngine<'_> {
         self.timers.protocol_timers().any(|(armed, timer)| armed <= armed_by && is_selected(timer))
     }
 
-    /// Returns whether a message is in flight, unacknowledged, or waits for a busy node.
+    /// Returns whether a message is in flight, awaits a retransmission, or waits for a busy node.
     fn has_pending_messages(&self) -> bool {
         self.net.copies_in_flight() > 0
+            || !self.net.resends.is_empty()
             || self.timers.has_link_timers()
             || self.processes.pending_inputs() > 0
     }
