@@ -66,6 +66,25 @@ fn a_day_of_futile_retransmissions_takes_few_events(seeds: u64) {
     }
 }
 
+/// The messages of a long outage arrive after its end.
+fn a_long_outage_takes_few_events(seeds: u64) {
+    for seed in 0..seeds {
+        let mut rng = ChaCha8Rng::seed_from_u64(seed);
+        // These links keep their messages for a peer that restarts.
+        let links = ["Reliable", "Logged", "Authenticated", "Weaker(Stubborn(acks: true))"];
+        let links = links[rng.random_range(0..links.len())];
+        let kind = ["Crash(node", "Isolate(node", "OneWay(from: 0, to"][seed as usize % 3];
+        let hours = rng.random_range(12..48);
+        let fields = format!(
+            r#"seed: {seed}, nodes: 6, links: {links}, stop: (events: 1500000),
+            faults: [{kind}: 2..=5, at: 1s, for: {hours}h)],
+            workload: [(at: 2s, every: 15min, count: 40, node: 0, do: Multicast("m"))],
+            expect: ["always no_creation", "eventually validity within 1s", "deliveries >= 240"]"#
+        );
+        assert_eq!(run(&fields).verdict, Verdict::Pass, "{fields}");
+    }
+}
+
 /// Node 1 has the message and can never acknowledge it, until it loses its state after an hour.
 #[test]
 fn a_suspended_link_resumes_when_its_peer_restarts() {
@@ -112,3 +131,4 @@ fn retransmissions_that_fill_an_uplink_keep_delaying_messages() {
 }
 
 in_both_tiers!(a_day_of_futile_retransmissions_takes_few_events, 9, 180);
+in_both_tiers!(a_long_outage_takes_few_events, 2, 30);

@@ -39,7 +39,7 @@ fn cut_off_requests(scenario: &Scenario, run: &Run) -> Option<Note> {
     (requests > 0).then_some(Note::CutOffRequests { requests, is_exact, stop_ns })
 }
 
-/// Names the faults that have fired, and have not ended. The others have a note of their own.
+/// Names the faults that have fired, and have not ended. The others have a separate note.
 fn cut_off_faults(scenario: &Scenario, run: &Run) -> impl Iterator<Item = Note> {
     run.faults.iter().filter(|report| report.has_fired()).filter_map(|report| {
         Some(Note::CutOffFault {

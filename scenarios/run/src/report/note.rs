@@ -131,8 +131,8 @@ pub enum Note {
     )]
     SpuriousRetransmissions { retransmissions: u64, messages: u64 },
     #[display(
-        "`{metric}` counts only the first retransmissions to unreachable nodes; the links would \
-         retransmit to them forever"
+        "`{metric}` counts only the first retransmissions to unreachable nodes; real links \
+         would keep retransmitting"
     )]
     EndlessRetransmission { metric: String },
     #[display(

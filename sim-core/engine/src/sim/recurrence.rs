@@ -1,5 +1,5 @@
-//! Tells periodic timers from those that fire once. A protocol does not declare the difference, so
-//! it follows from the way in which a timer was armed.
+//! Recognizes periodic timers. A protocol does not declare them, so the engine observes how each
+//! timer was armed.
 
 use kernel::id::NodeId;
 use kernel::time::SimDuration;

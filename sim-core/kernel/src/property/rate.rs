@@ -139,7 +139,7 @@ impl Rate {
             Some(&(oldest, _)) if self.candidate_ends > self.ended / LATE_ONE_IN => oldest,
             _ => self.last_request,
         };
-        // A workload that takes no time has no rate of its own.
+        // A workload that takes no time has no window.
         Some([first, if last.at > first.at { last } else { self.checkpoint(end.at) }])
     }
 

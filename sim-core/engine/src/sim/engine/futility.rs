@@ -186,7 +186,7 @@ impl AnyEngine<'_> {
     }
 
     /// Returns the link of a node that runs in this instance.
-    fn local_link(&self, node: NodeId) -> Option<&dyn LinkState> {
+    pub(super) fn local_link(&self, node: NodeId) -> Option<&dyn LinkState> {
         let is_running = self.real_time.is_local(node) && self.processes.is_up(node);
         is_running.then(|| self.cluster.nodes().link_state(node))?
     }

@@ -1,8 +1,8 @@
 //! Suspends [futile retransmissions](crate::sim::links), so that they cannot exhaust the events of a
-//! long run.
+//! long run. The same applies during a long outage: a crash of the peer, or a partition.
 //!
 //! At each timeout, a link reports the peers for which a retransmission was due, and skips those
-//! that are suspended. The engine resumes a peer as soon as its retransmissions stop being futile.
+//! that are suspended. The engine resumes a peer as soon as a retransmission can be useful.
 //! Only a fault or a new message can cause that. A link arms its timer for a new message.
 
 use std::collections::BTreeSet;
@@ -18,6 +18,10 @@ use crate::sim::ids::{EventCause, TimerSlot};
 /// The number of events that a run spends on futile timeouts before it suspends any. A run of a
 /// minute on a few nodes needs fewer, so its trace and its counts show every retransmission.
 const FUTILE_EVENTS_MAX: u64 = 30_000;
+
+/// The same for the timeouts of one outage. It is higher, because a resumed link retransmits
+/// immediately, and so recovers a little sooner than a real one.
+const OUTAGE_EVENTS_MAX: u64 = 1_000_000;
 
 /// The backlog of an uplink from which retransmissions are not suspended, because they delay the
 /// protocol's messages.
@@ -41,26 +45,45 @@ impl AnyEngine<'_> {
         due.sort();
         due.dedup();
         let futile = self.futile_peers(node, due.iter().copied());
-        if due.iter().any(|peer| suspended.contains(peer) && !futile.contains(peer)) {
+        let others = due.iter().copied().filter(|peer| !futile.contains(peer));
+        let (in_outage, reachable): (Vec<_>, Vec<_>) =
+            others.partition(|peer| self.has_outage(node, *peer));
+        if reachable.iter().any(|peer| suspended.contains(peer)) {
             self.resume_useful_peers(node);
         }
+        let events = self.position().event - cause.event.number() + 1;
+        let mut peers = BTreeSet::new();
         if !futile.is_empty() {
-            self.links.futile_events += self.position().event - cause.event.number() + 1;
-            self.suspend(node, futile);
+            self.links.futile_events += events;
+            if self.links.futile_events > FUTILE_EVENTS_MAX {
+                peers.extend(futile);
+            }
+        }
+        if !in_outage.is_empty() {
+            self.links.outage_events += events;
+            if self.links.outage_events > OUTAGE_EVENTS_MAX {
+                peers.extend(in_outage);
+            }
+        }
+        if !peers.is_empty() {
+            self.suspend(node, peers);
         }
     }
 
-    /// Suspends the `futile` peers of a link, unless their retransmissions can affect the run.
-    fn suspend(&mut self, node: NodeId, mut futile: BTreeSet<NodeId>) {
-        if self.links.futile_events <= FUTILE_EVENTS_MAX
-            || self.step.env.host.uplink_backlog >= HARMFUL_BACKLOG
-            || self.can_link_trigger(node)
-        {
+    /// Returns whether no frame of `node` can reach `peer` before the next start or end of a fault.
+    fn has_outage(&self, node: NodeId, peer: NodeId) -> bool {
+        let is_direct = || self.local_link(node).is_some_and(|link| link.flooding_hops().is_none());
+        !self.processes.is_up(peer) || self.faults.is_partitioned(node, peer) && is_direct()
+    }
+
+    /// Suspends some peers of a link, unless their retransmissions can affect the run.
+    fn suspend(&mut self, node: NodeId, mut peers: BTreeSet<NodeId>) {
+        if self.step.env.host.uplink_backlog >= HARMFUL_BACKLOG || self.can_link_trigger(node) {
             return;
         }
         self.links.has_suspended = true;
         let suspension = self.links.suspensions.entry(node).or_default();
-        suspension.peers.append(&mut futile);
+        suspension.peers.append(&mut peers);
         suspension.timeouts += 1;
         // The load grows with each new message, so the link's next timeout measures it again.
         let is_load_outdated = suspension.timeouts > 1 && suspension.timeouts.is_power_of_two();
@@ -70,8 +93,9 @@ impl AnyEngine<'_> {
         }
     }
 
-    /// Resumes the retransmissions that are no longer futile after the start or end of a fault.
+    /// Resumes the retransmissions that can be useful after the start or end of a fault.
     pub(super) fn resume_useful_retransmissions(&mut self) {
+        self.links.outage_events = 0;
         for node in Vec::from_iter(self.links.suspensions.keys().copied()) {
             self.resume_useful_peers(node);
         }
@@ -89,11 +113,12 @@ impl AnyEngine<'_> {
             return;
         };
         let futile = self.futile_peers(node, suspension.peers.iter().copied());
-        if futile.len() < suspension.peers.len() {
+        let before = suspension.peers.len();
+        suspension.peers.retain(|peer| futile.contains(peer) || self.has_outage(node, *peer));
+        if suspension.peers.len() < before {
             self.fire_link_timer(node);
         }
-        if !futile.is_empty() {
-            suspension.peers = futile;
+        if !suspension.peers.is_empty() {
             self.links.suspensions.insert(node, suspension);
         }
     }
