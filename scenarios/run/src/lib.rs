@@ -274,6 +274,12 @@ impl Replications {
         Replications { scenario, variation, executor: Executor::default(), checker_activity: None }
     }
 
+    /// Gives few events to the waits after the default end. An endless retry then costs little.
+    #[doc(hidden)]
+    pub const fn shorten_waits(&mut self) {
+        self.variation.has_short_waits = true;
+    }
+
     /// Returns the scenario with its current seed.
     #[must_use]
     pub const fn scenario(&self) -> &Scenario {

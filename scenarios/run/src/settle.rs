@@ -49,7 +49,7 @@ impl Settlement {
         if let Timing::PartiallySynchronous { gst, .. } = scenario.timing {
             last = last.max(gst);
         }
-        let quiet_period = QUIET_PERIOD_MIN.max(activity.longest_timer.saturating_mul(2));
+        let quiet_period = QUIET_PERIOD_MIN.max(activity.longest_timer().saturating_mul(2));
         let enabled = scenario.expect.iter().filter(|it| it.is_enabled());
         let longest = enabled.filter_map(Assertion::deadline).fold(quiet_period, SimDuration::max);
         let settlement = Settlement {
@@ -133,6 +133,13 @@ struct Activity {
     armed: BTreeMap<(NodeId, String), SimDuration>,
 }
 
+impl Activity {
+    /// Returns the longest timer that follows the last activity, even if it outlasts the run.
+    fn longest_timer(&self) -> SimDuration {
+        self.armed.values().copied().fold(self.longest_timer, SimDuration::max)
+    }
+}
+
 impl TraceSink for Activity {
     fn write_chunk(&mut self, events: &[TraceEvent], texts: &[String]) -> ControlFlow<()> {
         for event in events {
@@ -149,6 +156,9 @@ impl TraceSink for Activity {
                     self.armed.remove(&(event.node, texts[timer.0 as usize].clone()));
                 }
                 _ if is_activity(&event.kind) => {
+                    if matches!(event.kind, TraceEventKind::Crash(_)) {
+                        self.armed.retain(|(node, _), _| *node != event.node);
+                    }
                     self.last = event.at;
                     self.longest_timer = SimDuration::ZERO;
                 }

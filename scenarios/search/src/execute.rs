@@ -90,6 +90,9 @@ impl Worker {
         let Some(mut replications) = search.replication(reused, seed, perturbation, checks) else {
             return ControlFlow::Continue(None);
         };
+        if kind == RunKind::ShortWaits {
+            replications.shorten_waits();
+        }
         let run = search.run_within_fault_model(&mut replications, options);
         let trial = Trial::new(&search, replications.scenario(), &run, options, kind, checks);
         self.engines.insert(key, replications);

@@ -322,6 +322,8 @@ impl<'p> SearchPlan<'p> {
             RunKind::FaultFree
         } else if self.settled.is_some() && position(group) != 5 {
             self.early_kind
+        } else if position(group) != 5 && self.scenario.awaits_all_work() {
+            RunKind::ShortWaits
         } else {
             RunKind::Full
         }

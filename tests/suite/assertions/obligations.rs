@@ -190,7 +190,8 @@ fn a_process_that_recovers_is_correct_again() {
     assert_eq!(recovered_deliverer.result_at(50, true, true), "does not apply");
     assert_eq!(recovered_deliverer.recover(4, 0).result_at(50, true, true), "violated");
     let mut recovered_sender = Harness::<Reliable>::for_property("validity");
-    recovered_sender.multicast(1, 0).go_down(2, 0).recover(3, 0);
+    // Without an earlier delivery, the crash would waive the multicast.
+    recovered_sender.multicast(1, 0).deliver(2, 1, 0).go_down(3, 0).recover(4, 0);
     assert_eq!(recovered_sender.result_at(50, true, true), "violated");
 }
 

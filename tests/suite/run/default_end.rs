@@ -151,6 +151,31 @@ fn a_run_that_cannot_reach_the_end_of_a_fault_stops_early_and_names_it() {
     assert!(!notes.iter().any(|note| matches!(note, Note::EventLimit { .. })), "{notes:?}");
 }
 
+/// The retries stop at the first restart, so they say nothing about the time until the last fault.
+#[test]
+fn a_burst_of_retries_does_not_make_a_later_fault_unreachable() {
+    for hours in [1, 30, 900] {
+        let run = run_unexplained(&scenario(&format!(
+            r#"name: "a", trace: Off, nodes: 2, protocol: RetryRpc(timeout: 10ms, retries: 100000, backoff: Fixed(1ms)),
+            workload: [(at: 2s, node: 1, do: Call(Add(1)))], stop: (events: 10000000),
+            faults: [Crash(node: 0, at: 1s, for: 20min), Crash(node: 0, at: {hours}h, for: 1s)]"#
+        )));
+        assert_eq!(run.metrics.counters.recoveries, 2, "{hours}");
+    }
+}
+
+#[test]
+fn a_closed_loop_with_a_slow_first_response_issues_all_requests_or_is_inconclusive() {
+    let fields = r#"name: "a", trace: Off, nodes: 2, protocol: RetryRpc(timeout: 70s),
+        network: (late: ["0->1 Reply #1 lost"]), expect: ["always at_most_once_effect"],
+        workload: [(clients: 1, count: 15000, node: 1, do: Call(Add(1)))]"#;
+    let whole = run_unexplained(&scenario(fields));
+    assert_eq!(whole.verdict, Verdict::Pass);
+    assert!(whole.assertions[0].detail.contains("15000"), "{}", whole.assertions[0].detail);
+    let limited = run_unexplained(&scenario(&format!("{fields}, stop: (events: 50000)")));
+    assert_eq!(limited.verdict, Verdict::Inconclusive);
+}
+
 #[test]
 fn a_limit_before_the_last_input_is_inconclusive() {
     for seed in 0..40 {

@@ -99,6 +99,20 @@ fn a_suspended_link_resumes_when_its_peer_restarts() {
 }
 
 #[test]
+fn a_suspension_satisfies_no_upper_bound_on_messages() {
+    let verdict = |bound| {
+        run(&format!(
+            r#"nodes: 2, faults: [Crash(node: 1, at: 0s)], expect: ["{bound}"],
+            workload: [(every: 1h, count: 24, node: 0, do: Multicast("m"))]"#
+        ))
+        .verdict
+    };
+    assert_eq!(verdict("messages <= 100000"), Verdict::Inconclusive);
+    assert_eq!(verdict("messages <= 1000"), Verdict::Fail);
+    assert_eq!(verdict("messages before 1min <= 1000"), Verdict::Pass);
+}
+
+#[test]
 fn a_protocol_that_keeps_sending_to_a_crashed_node_reaches_the_limit() {
     let fields = r#"nodes: 2, faults: [Crash(node: 1, at: 0s)], stop: (at: 24h, events: 60000),
         workload: [(every: 1s, until: 24h, node: 0, do: Multicast("m"))], expect: ["always no_creation"]"#;

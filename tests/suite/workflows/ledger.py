@@ -12,15 +12,31 @@ class Ledger(Node):
     applies_at_expiry = False
     audit_applies = False
     never_settles = False
+    replays_at_restart = False
+    heartbeat_expires = False
+    slow_and_applies_third_twice = False
 
     def start(self):
         self.applied = set() if self.forgets_at_restart else self.disk.get("applied", set())
         self.waiting = {}
+        self.beats = 0
+        if self.replays_at_restart:
+            for key in sorted(self.applied):
+                self.output("applied", key=key)
         if self.heartbeats:
             self.every(1.0, self.send_heartbeat)
 
     def send_heartbeat(self):
         self.send(self.peers, "heartbeat")
+        self.beats += 1
+        if self.heartbeat_expires and self.beats == 55:
+            self.after(self.delay, self.end_lease)
+
+    def end_lease(self):
+        self.after(self.delay, self.clean_up)
+
+    def clean_up(self):
+        self.output("applied", key=(0, 0, 0))
 
     def on_heartbeat(self, sender):
         pass
@@ -42,13 +58,22 @@ class Ledger(Node):
             self.output("applied", key=key)
             self.latest = key
             self.after(self.delay, self.expire)
-        self.send(sender, "done", key=key)
+            if self.slow_and_applies_third_twice:
+                self.after(self.delay, self.confirm, sender, key)
+        if not self.slow_and_applies_third_twice:
+            self.send(sender, "done", key=key)
+
+    def confirm(self, client, key):
+        if len(self.applied) == 3:
+            self.output("applied", key=key)
+        self.send(client, "done", key=key)
 
     def on_done(self, sender, key):
         if self.waiting.pop(key, False):
             self.reply(key)
 
     def expire(self):
+        self.mark("expired")
         if self.applies_at_expiry:
             self.output("applied", key=self.latest)
         self.send(self.peers, "audit", key=self.latest)

@@ -98,4 +98,30 @@ fn holds(count: u64) {
     }
 }
 
+/// The server is down for a part of ten seconds. Its calls time out long after the workload, and a
+/// closed loop issues no further request.
+#[test]
+fn an_outage_lowers_the_throughput_by_its_share_of_the_workload() {
+    let system = System {
+        fields: r#"services: {"api": (on: {"get": [Cpu(1ms)]})}"#.to_owned(),
+        request: r#"do: Call("api.get")"#,
+        late_request: None,
+        late_message: "",
+        rates: &["throughput"],
+    };
+    for seed in 0..8 {
+        let rng = &mut ChaCha8Rng::seed_from_u64(seed);
+        let load = if seed % 2 == 0 { "every: 20ms" } else { "clients: 2, think: 20ms" };
+        let workload = format!("({load}, until: 10s, {})", system.request);
+        let start = rng.random_range(3..9);
+        let crash = format!(r#"faults: [Crash(node: "api", at: {start}s)]"#);
+        let expected = rates(&system, &workload, "").0[0] * f64::from(start) / 10.0;
+        let (measured, project) = rates(&system, &workload, &crash);
+        assert!(
+            (measured[0] / expected - 1.0).abs() <= 0.05,
+            "{measured:?}, {expected}\n{project}"
+        );
+    }
+}
+
 in_both_tiers!(holds, 12, 200);

@@ -48,29 +48,41 @@ fn built_in_bug(rng: &mut ChaCha8Rng) -> String {
 }
 
 /// Returns a scenario of `ledger.py`, and a time in seconds by which it has failed.
-fn python_bug(rng: &mut ChaCha8Rng) -> (String, u32) {
-    let has_heartbeats = rng.random_ratio(1, 3);
+fn python_bug(number: u64, rng: &mut ChaCha8Rng) -> (String, u32) {
+    let bugs = [
+        "forgets_at_restart",
+        "applies_at_expiry",
+        "audit_applies",
+        "never_settles",
+        "replays_at_restart",
+        "heartbeat_expires",
+        "slow_and_applies_third_twice",
+    ];
+    let bug = bugs[number as usize % bugs.len()];
+    let has_heartbeats = bug == "heartbeat_expires" || rng.random_bool(0.5);
     // Each second of heartbeats takes events.
     let divisor = if has_heartbeats { 15 } else { 1 };
     let at = 1_000 * (1 + seconds(rng) / divisor);
     let delay = 30 + seconds(rng) / divisor;
-    let bugs = ["forgets_at_restart", "applies_at_expiry", "audit_applies", "never_settles"];
-    let bug = *bugs.choose(rng).expect("there should be bugs");
     let (faults, late) = match bug {
         "forgets_at_restart" => (crash(0, at, delay, rng), r#""0->1 done #1 lost""#),
+        "replays_at_restart" => {
+            (format!(r#"Crash(node: 0, when: Mark("expired"), for: {delay}s)"#), "")
+        }
         _ => (String::new(), ""),
     };
     // The timer of a later transfer replaces that of the first.
-    let count = rng.random_range(1..4);
+    let requests = match bug {
+        "slow_and_applies_third_twice" => format!("clients: 1, think: {delay}s, count: 3"),
+        _ => format!("every: 100ms, count: {}", rng.random_range(1..4)),
+    };
     let text = format!(
         r#"(name: "s", nodes: 2, network: (late: [{late}]), faults: [{faults}],
         protocol: Python(node: "ledger.py", heartbeats: {has_heartbeats}, delay: {delay}.0, {bug}: true),
-        workload: [(at: {at}ms, every: 100ms, count: {count}, node: 1, do: Transfer)],
-        expect: ["always applied_once", "eventually audits_settle within {}s"])"#,
-        // A periodic protocol is not followed to a deadline that starts after its last timer.
-        if has_heartbeats && bug == "never_settles" { 1 } else { delay }
+        workload: [(at: {at}ms, {requests}, node: 1, do: Transfer)],
+        expect: ["always applied_once", "eventually audits_settle within {delay}s"])"#
     );
-    (text, at / 1_000 + 5 * delay)
+    (text, at / 1_000 + 60 + 8 * delay)
 }
 
 fn verdict(project: &mut Project, options: &[&str]) -> String {
@@ -84,8 +96,11 @@ fn holds(count: u64) {
     let mut hidden = Vec::new();
     for seed in 0..count {
         let rng = &mut ChaCha8Rng::seed_from_u64(seed);
-        let (text, far) =
-            if has_python && seed % 2 == 0 { python_bug(rng) } else { (built_in_bug(rng), 20_000) };
+        let (text, far) = if has_python && seed % 2 == 0 {
+            python_bug(seed / 2, rng)
+        } else {
+            (built_in_bug(rng), 20_000)
+        };
         let mut project = Project::new();
         project.write(FILE, &text);
         project.write("ledger.py", include_str!("ledger.py"));
@@ -105,4 +120,4 @@ fn holds(count: u64) {
     assert!(2 * failing > count, "only {failing} of {count} inputs fail");
 }
 
-in_both_tiers!(holds, 16, 200);
+in_both_tiers!(holds, 28, 280);

@@ -62,9 +62,7 @@ impl Property<Messaging> for AcceptanceMetrics {
             }
             Observation::Indicated(_, MessageEvent::Rejected(id)) => {
                 self.stored.remove(id);
-                if self.unconfirmed.end(id, moment, [Sample::Failed]) {
-                    self.rate.end_operation(moment.at);
-                }
+                self.unconfirmed.end(id, moment, [Sample::Failed]);
             }
             Observation::Indicated(_, MessageEvent::Accepted(id)) => {
                 if self.confirmed.insert_from(id.producer, id.seq) {

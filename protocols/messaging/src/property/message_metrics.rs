@@ -53,15 +53,6 @@ impl MessageMetrics {
         )
         .of_results(),
     ];
-
-    /// Ends the operation of a message. Returns whether it was open.
-    fn end(&mut self, id: &MessageId, moment: Moment, samples: [Sample; 3]) -> bool {
-        let was_open = self.published.end(id, moment, samples);
-        if was_open {
-            self.rate.end_operation(moment.at);
-        }
-        was_open
-    }
 }
 
 impl Property<Messaging> for MessageMetrics {
@@ -79,7 +70,7 @@ impl Property<Messaging> for MessageMetrics {
                 self.rate.request(moment.at);
             }
             Observation::Indicated(_, MessageEvent::Rejected(id)) => {
-                self.end(id, moment, [Sample::Failed, Sample::None, Sample::None]);
+                self.published.end(id, moment, [Sample::Failed, Sample::None, Sample::None]);
             }
             Observation::Indicated(_, MessageEvent::Routed { id, queues }) => {
                 if let Some(published) = self.published.cancel(id) {
@@ -98,7 +89,7 @@ impl Property<Messaging> for MessageMetrics {
                 };
                 // Only the first processing ends the operation. Later ones are duplicates or
                 // replays.
-                let is_first = self.end(
+                let is_first = self.published.end(
                     id,
                     moment,
                     [Sample::Elapsed, Sample::of(attempts), Sample::of(false)],
@@ -106,6 +97,7 @@ impl Property<Messaging> for MessageMetrics {
                 self.compacted.remove(id);
                 if is_first {
                     self.processed += 1;
+                    self.rate.end_operation(moment.at);
                     self.rate.count(moment.at);
                 }
                 self.effects += u64::from(self.reported.insert(*node, event));
@@ -123,7 +115,7 @@ impl Property<Messaging> for MessageMetrics {
                     }
                     _ => [Sample::Failed, Sample::None, Sample::None],
                 };
-                self.end(id, moment, samples);
+                self.published.end(id, moment, samples);
             }
             _ => (),
         }

@@ -167,7 +167,7 @@ impl MessageRecord {
     /// Returns the number of multicasts that `node` has delivered or skipped. They are the oldest.
     fn passed_count(&self, node: NodeId) -> u32 {
         let skipped = self.skipped.get(&node).map_or(0, BTreeSet::len);
-        self.counts.count(node) + skipped as u32
+        self.counts.count(node).saturating_add(u32::try_from(skipped).unwrap_or(u32::MAX))
     }
 
     /// Lets every process skip the multicast with this index.

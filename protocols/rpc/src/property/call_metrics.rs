@@ -61,12 +61,10 @@ impl<S: Service> Property<Rpc<S>> for CallMetrics {
             Some(RpcObservation::Ended { key, outcome, attempts, .. }) => {
                 let is_success = matches!(outcome, CallOutcome::Success(_));
                 let samples = [Sample::of(attempts), Sample::of(is_success), Sample::None];
-                if self.calls.end(&key, moment, samples) {
+                if self.calls.end(&key, moment, samples) && is_success {
+                    self.succeeded += 1;
                     self.throughput.end_operation(moment.at);
-                    if is_success {
-                        self.succeeded += 1;
-                        self.throughput.count(moment.at);
-                    }
+                    self.throughput.count(moment.at);
                 }
             }
             Some(RpcObservation::Executed {

@@ -3,7 +3,7 @@
 use kernel::prelude::*;
 use kernel::property::{Measurement, Moment, Observation, Rate, RunEnd};
 use kernel::time::SimTime;
-use rpc::CallEvent;
+use rpc::{CallEvent, CallOutcome};
 
 use crate::{Indication, ServiceGraph, Usage};
 
@@ -27,7 +27,9 @@ impl GraphRate {
             Indication::Rpc(Either::Left(CallEvent::Finished { .. }))
             | Indication::Acknowledged(_) => {
                 self.open = self.open.saturating_sub(1);
-                self.rate.end_operation(now.at);
+                if !is_failed_call(indication) {
+                    self.rate.end_operation(now.at);
+                }
             }
             _ => (),
         }
@@ -57,4 +59,12 @@ impl GraphRate {
         let reported_until = SimTime::from_nanos(end.at.as_nanos() - unreported);
         self.rate.utilization(name, reported_until, self.open > 0, end)
     }
+}
+
+fn is_failed_call(indication: &Indication) -> bool {
+    matches!(
+        indication,
+        Indication::Rpc(Either::Left(CallEvent::Finished { outcome, .. }))
+            if !matches!(outcome, CallOutcome::Success(_))
+    )
 }

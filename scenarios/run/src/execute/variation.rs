@@ -29,6 +29,8 @@ pub struct Variation {
     pub workload_end: Option<SimDuration>,
     /// Further times at which a window of the metrics starts.
     pub window_boundaries: Vec<SimTime>,
+    /// Whether the waits for operations and timers after the default end get few events.
+    pub has_short_waits: bool,
 }
 
 /// The faults that an execution injects.

@@ -5,7 +5,7 @@ use engine::sim::{SimOutcome, StopReason};
 use format::{Assertion, Comparison, MetricExpr, Scenario, Statistic, Threshold, TimeWindow};
 use kernel::property::{Moment, Violation};
 use kernel::time::{SimDuration, SimTime, format_instant};
-use registry::metrics::MetricValue;
+use registry::metrics::{MetricValue, counts_retransmissions};
 
 use super::latency::{FOREVER, Latency, nanos};
 use super::result::{AssertionResult, AssertionStatus, Doubt, Truncation, empty_result};
@@ -103,8 +103,11 @@ impl WindowMetrics {
                 return Err(format!("the bounds of its window must be multiples of {period}"));
             }
         }
+        let omits_retransmissions = counts_retransmissions(expr.metric.name)
+            && time_series.first_suspension.is_some_and(|since| until.is_none_or(|at| since < at));
         // Cutting the run short does not affect a window that has already ended.
         let truncation = match (Truncation::detect(scenario, stop_reason), until) {
+            _ if omits_retransmissions => Some(Doubt::OmittedRetransmissions),
             _ if time_series.is_final(scenario, expr.metric.name) => None,
             _ if time_series.is_final_rate(&metrics, expr.metric.name) => None,
             (_, Some(at)) if at <= end => None,

@@ -210,6 +210,7 @@ pub(super) fn judge(scenario: &Scenario, execution: Execution) -> Run {
         time_series,
         continuation,
         has_unfired_timer,
+        has_due_input,
         mut panicked,
         repeated_step,
     } = execution;
@@ -242,7 +243,7 @@ pub(super) fn judge(scenario: &Scenario, execution: Execution) -> Run {
         && panicked.is_none()
         && assertions.iter().all(AssertionResult::is_as_expected);
     let is_satisfied = assertions.iter().flat_map(|it| it.parts.values()).all(|it| *it);
-    let has_unreached_input = has_unreached_input(scenario, &outcome);
+    let has_unreached_input = has_due_input || has_unreached_input(scenario, &outcome);
     let mut run = Run {
         verdict,
         objection: is_unchecked.then_some(Objection::UncheckedViolation),

@@ -123,6 +123,8 @@ pub enum Doubt {
     Interrupted,
     /// The activity may have been only retransmissions that a process cannot recognize as futile.
     FutileRetransmissions,
+    /// The simulation has suspended some retransmissions, which the metric would count.
+    OmittedRetransmissions,
 }
 
 impl fmt::Display for Doubt {
@@ -147,6 +149,9 @@ impl fmt::Display for Doubt {
             Doubt::BlockedOutput => f.write_str("the blocked output of a node may have caused it"),
             Doubt::Interrupted => {
                 f.write_str("a node may have been stopped before the system was idle")
+            }
+            Doubt::OmittedRetransmissions => {
+                f.write_str("the run omits retransmissions to unreachable nodes")
             }
             Doubt::FutileRetransmissions => {
                 f.write_str("a process cannot know whether its retransmissions are futile")

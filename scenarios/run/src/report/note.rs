@@ -30,7 +30,7 @@ pub enum Note {
     #[display("{fault} ({description}) fired only after `stop.at`, while the run continued")]
     FiredAfterStop { fault: String, description: String },
     #[display(
-        "the failure at {} is after `stop.at`; the run had continued for its open \
+        "the failure at {} is after the planned end; the run had continued for its open \
          obligations, operations and timers",
         instant(*at_ns)
     )]

@@ -451,6 +451,8 @@ pub struct SimOutcome {
     /// Whether the run ended idle while links were retransmitting to peers that they can never
     /// reach, or has suspended such retransmissions.
     pub has_stalled_links: bool,
+    /// The time from which the counters omit suspended retransmissions.
+    pub first_suspension: Option<SimTime>,
     /// Whether the nodes have received every request that a longer run would issue.
     pub has_workload_ended: bool,
     /// Number of message copies still in flight.

@@ -43,6 +43,7 @@ struct Firing {
     hash: u64,
     event: EventId,
     streak: u8,
+    is_repeated: bool,
 }
 
 impl Firings {
@@ -62,14 +63,17 @@ impl Firings {
         if self.latest.len() <= node.index() {
             self.latest.resize(node.index() + 1, Firing::default());
         }
-        self.latest[node.index()] = Firing { hash, event, streak: timer.streak.saturating_add(1) };
+        let streak = timer.streak.saturating_add(1);
+        self.latest[node.index()] = Firing { hash, event, streak, is_repeated: timer.is_repeated };
     }
 
     /// Returns the history of a timer that `node` arms now.
     pub(super) fn recurrence(&self, node: NodeId, timer: Arming) -> Recurrence {
         let latest = self.latest.get(node.index()).copied().unwrap_or_default();
         let has_just_fired = latest.hash == timer.hash && latest.event > self.last_request;
-        let continues_streak = has_just_fired || latest.event == timer.cause;
+        // A periodic timer can start separate work, such as a lease.
+        let is_separate = latest.is_repeated && !timer.replaces && timer.duration >= LONG_TIMER;
+        let continues_streak = has_just_fired || latest.event == timer.cause && !is_separate;
         Recurrence {
             streak: if continues_streak { latest.streak } else { 0 },
             is_repeated: (has_just_fired || timer.replaces) && timer.duration < LONG_TIMER,

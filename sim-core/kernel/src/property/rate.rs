@@ -11,7 +11,8 @@ const LATE_ONE_IN: u64 = 20;
 /// A count or a busy time, and the window in which it becomes a rate.
 ///
 /// The window starts at the first request. It ends at the last one, or when 95% of the operations
-/// that end have ended, whichever is later.
+/// that succeed have ended, whichever is later. The wait for a timeout is idle time, so a failure
+/// does not prolong it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Rate {
     first_request: Option<Checkpoint>,
@@ -45,7 +46,7 @@ impl Rate {
         self.candidate_ends = 0;
     }
 
-    /// Records that an operation has succeeded or failed.
+    /// Records that an operation has succeeded.
     pub fn end_operation(&mut self, at: SimTime) {
         self.ended += 1;
         if at <= self.last_request.at {
@@ -156,6 +157,16 @@ impl Rate {
 }
 
 impl WorkloadRate {
+    /// Returns the rate in a window that lasts at least `until`, if the added time adds no amount.
+    #[must_use]
+    pub fn extended_to(self, until: SimTime) -> WorkloadRate {
+        let [from, end] = self.window;
+        let window = [from, end.max(until)];
+        let numerator = u128::from(self.ratio.0) * nanos(from, end);
+        let denominator = u128::from(self.ratio.1) * nanos(from, window[1]);
+        narrow(numerator, denominator).map_or(self, |ratio| WorkloadRate { window, ratio, ..self })
+    }
+
     const fn into_measurement(self, name: &'static str) -> Measurement {
         Measurement { name, value: MeasuredValue::Rate(self), period: None }
     }
@@ -192,17 +203,20 @@ mod tests {
                 let at = SimTime::from_nanos(at);
                 match outcome {
                     None => rate.request(at),
-                    Some(_) => rate.end_operation(at),
-                }
-                if outcome == Some(true) {
-                    rate.count(at);
+                    Some(true) => {
+                        rate.end_operation(at);
+                        rate.count(at);
+                    }
+                    Some(false) => (),
                 }
             }
 
-            let mut end_times = Vec::from_iter(ends.clone().map(|end| end.0));
+            let succeeded = ends.clone().filter(|end| end.1 == Some(true));
+            let mut end_times = Vec::from_iter(succeeded.map(|end| end.0));
+            proptest::prop_assume!(!end_times.is_empty());
             end_times.sort();
             let from = starts.clone().min().unwrap().0;
-            let until = end_times[(95 * calls.len()).div_ceil(100) - 1].max(starts.max().unwrap().0);
+            let until = end_times[(95 * end_times.len()).div_ceil(100) - 1].max(starts.max().unwrap().0);
             proptest::prop_assume!(from < until);
             let successes = |until| ends.clone().filter(move |end| end.1 == Some(true) && end.0 <= until);
             let at = SimTime::from_nanos(1_000);

@@ -81,7 +81,7 @@ impl AnyEngine<'_> {
         if self.step.env.host.uplink_backlog >= HARMFUL_BACKLOG || self.can_link_trigger(node) {
             return;
         }
-        self.links.has_suspended = true;
+        self.links.first_suspension.get_or_insert(self.scheduler.now());
         let suspension = self.links.suspensions.entry(node).or_default();
         suspension.peers.append(&mut peers);
         suspension.timeouts += 1;

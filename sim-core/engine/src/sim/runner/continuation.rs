@@ -3,7 +3,7 @@
 use kernel::property::Measurement;
 use kernel::time::{SimDuration, SimTime};
 
-use super::{AnyRunner, AtStop, Breakpoint, Runner, Stage};
+use super::{AnyRunner, AtStop, Breakpoint, Runner, Stage, end_of_past_inputs};
 use crate::sim::outcome::PropertyVerdict;
 use crate::trace::EventId;
 
@@ -13,6 +13,8 @@ const FIRST_POLL: SimDuration = SimDuration::from_millis(1);
 /// or to `EVENTS_MIN`.
 const EVENTS_FACTOR: u64 = 5;
 const EVENTS_MIN: u64 = 100_000;
+/// The replacement for `EVENTS_MIN` in a [shortened](Continuation::shorten) continuation.
+const SHORT_EVENTS_MIN: u64 = 2_000;
 /// The end of a continuation without a time limit, after about 126 years.
 const NO_HORIZON: SimTime = SimTime::ZERO.after(SimDuration::from_secs(4_000_000_000));
 
@@ -25,15 +27,19 @@ pub struct Continuation<'c, 's> {
     /// The time up to which all events have been processed.
     pub(super) now: SimTime,
     horizon: SimTime,
+    max_events: u64,
+    /// The time of the last input when `max_events` was set, if later inputs raise that limit.
+    limited_at_input: Option<SimTime>,
 }
 
 impl AtStop {
     /// Starts the continuation, unless the run was cut short. Its events open no obligation that
-    /// could stay undecided. With `checks_late_obligations`, those that are violated count.
+    /// could stay undecided. With `awaits_all`, those that are violated count, and the limit on its
+    /// events grows with each input.
     pub fn continuation<'c, 's>(
         &'c mut self,
         runner: &'c mut AnyRunner<'s>,
-        checks_late_obligations: bool,
+        awaits_all: bool,
     ) -> Option<Continuation<'c, 's>> {
         if self.reason().is_cut_short() {
             return None;
@@ -44,13 +50,21 @@ impl AtStop {
         let start = stop_time.after(SimDuration::from_nanos(1));
         let horizon = control.horizon(engine);
         let max_events = engine.position().event.saturating_mul(EVENTS_FACTOR).max(EVENTS_MIN);
-        control.watchdog.max_events = max_events.min(control.limits.max_events);
+        let limited_at_input = awaits_all.then(|| engine.last_input());
         engine.start_window(start);
-        if checks_late_obligations {
+        if awaits_all {
             engine.checkers().watch_late_obligations();
         }
         engine.checkers().stop_opening(stop_time);
-        Some(Continuation { at_stop: self, runner, start, now: start, horizon })
+        Some(Continuation {
+            at_stop: self,
+            runner,
+            start,
+            now: start,
+            horizon,
+            max_events,
+            limited_at_input,
+        })
     }
 }
 
@@ -70,17 +84,77 @@ impl Continuation<'_, '_> {
         let since = self.now;
         let mut elapsed = FIRST_POLL;
         loop {
-            let Runner { control, engine } = self.runner;
             self.now = since.after(elapsed).min(self.horizon);
-            let stage = Stage::Continued(self.horizon);
-            let has_stopped = control.resume(engine, stage, Breakpoint::at(self.now)).is_some();
+            let has_stopped = self.catch_up();
             // A node that is paused forever keeps a system from being idle.
-            let has_ended = has_stopped || self.horizon == NO_HORIZON && engine.next_at().is_none();
+            let has_ended =
+                has_stopped || self.horizon == NO_HORIZON && self.runner.engine.next_at().is_none();
             if !is_waiting(self) || has_ended {
                 return !has_ended;
             }
             elapsed = elapsed.saturating_mul(2);
         }
+    }
+
+    /// Processes the events up to `self.now`. Returns whether the run has stopped.
+    fn catch_up(&mut self) -> bool {
+        loop {
+            let Runner { control, engine } = self.runner;
+            let breakpoint = Breakpoint { event: self.max_events, at: self.now };
+            let stop_reason = control.resume(engine, Stage::Continued(self.horizon), breakpoint);
+            let events = engine.position().event;
+            if stop_reason.is_some() || events < self.max_events {
+                return stop_reason.is_some();
+            }
+            let last_input = self.runner.last_input();
+            let has_new_input = self.limited_at_input.is_some_and(|seen| seen < last_input);
+            if has_new_input || self.has_due_input() {
+                self.max_events = events.saturating_mul(EVENTS_FACTOR);
+                self.limited_at_input = Some(last_input);
+            } else {
+                // The watchdog ends the run at the next attempt.
+                let watchdog = &mut self.runner.control.watchdog;
+                watchdog.max_events = watchdog.max_events.min(self.max_events);
+            }
+        }
+    }
+
+    /// Returns whether the continuation covers inputs, and one is still to come: a request, or the
+    /// end of a fault. A closed loop counts for as long as it makes progress.
+    #[must_use]
+    pub fn has_due_input(&self) -> bool {
+        let Some(seen) = self.limited_at_input else { return false };
+        let now = self.runner.position().at;
+        self.runner.has_scheduled_requests()
+            || self.runner.faults.last_change() > now
+            || self.runner.last_request() > seen && self.runner.has_future_requests(now)
+    }
+
+    /// Returns whether a request is scheduled, or the latest input has not had its time yet.
+    #[must_use]
+    pub fn awaits_input(&self) -> bool {
+        self.runner.has_scheduled_requests() || self.now < end_of_past_inputs(self.runner)
+    }
+
+    /// Lowers the limit on the events, for a run that is one of many.
+    pub fn shorten(&mut self) {
+        let events = self.at_stop.outcome.events.saturating_mul(EVENTS_FACTOR);
+        self.max_events = self.max_events.min(events.max(SHORT_EVENTS_MIN));
+    }
+
+    /// Runs for at least `duration`, unless the continuation ends.
+    ///
+    /// # Panics
+    /// Panics if the protocol panics.
+    pub fn run_for(&mut self, duration: SimDuration) {
+        let end = self.now.after(duration);
+        self.wait(|run| run.now <= end);
+    }
+
+    /// Returns the time of the last request, or of the last start or end of a fault that has begun.
+    #[must_use]
+    pub fn last_input(&self) -> SimTime {
+        self.runner.last_input()
     }
 
     /// Removes the time limit.

@@ -1,4 +1,5 @@
-//! Ends a run early if its periodic timers clearly use all events before its last fault ends.
+//! Ends a run early if its periodic timers clearly use all events before the next start or end of a
+//! fault. That change can stop them, so no forecast goes beyond it.
 
 use std::ops::ControlFlow;
 
@@ -50,8 +51,8 @@ impl Forecast {
         let is_background = engine.last_request() <= previous.at
             && engine.last_request().after(Limits::DEFAULT_TIME) <= now.at
             && engine.is_periodic(PERIODIC_STREAK);
-        let last_change = engine.faults.due_changes().map(|(_, at)| at).max().unwrap_or(now.at);
-        let remaining = u128::from(last_change.as_nanos().saturating_sub(now.at.as_nanos()));
+        let next_change = engine.faults.next_change(now.at).unwrap_or(now.at);
+        let remaining = u128::from(next_change.as_nanos().saturating_sub(now.at.as_nanos()));
         let elapsed = u128::from(now.at.since(previous.at).as_nanos().max(1));
         let needed = u128::from(now.event - previous.event) * remaining / elapsed;
         if is_background && needed > MARGIN * u128::from(self.budget) {
