@@ -276,8 +276,9 @@ impl Replications {
 
     /// Gives few events to the waits after the default end. An endless retry then costs little.
     #[doc(hidden)]
-    pub const fn shorten_waits(&mut self) {
+    pub const fn shorten_waits(&mut self) -> &mut Replications {
         self.variation.has_short_waits = true;
+        self
     }
 
     /// Returns the scenario with its current seed.

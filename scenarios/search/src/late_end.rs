@@ -17,8 +17,9 @@ pub(super) fn end_before_costly_repair(scenario: &Scenario) -> Option<SimDuratio
     if !can_end_later || !scenario.awaits_all_work() {
         return None;
     }
-    let simulate =
-        |scenario: Scenario| Replications::checking(scenario, CheckSelection::NONE).run();
+    let simulate = |scenario: Scenario| {
+        Replications::checking(scenario, CheckSelection::NONE).shorten_waits().run()
+    };
     let early = simulate(scenario.ending_at(early_end));
     if early.is_idle || early.faults.iter().all(|fault| fault.unreached_change.is_none()) {
         return None;

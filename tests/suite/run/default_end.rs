@@ -156,7 +156,7 @@ fn a_run_that_cannot_reach_the_end_of_a_fault_stops_early_and_names_it() {
 fn a_burst_of_retries_does_not_make_a_later_fault_unreachable() {
     for hours in [1, 30, 900] {
         let run = run_unexplained(&scenario(&format!(
-            r#"name: "a", trace: Off, nodes: 2, protocol: RetryRpc(timeout: 10ms, retries: 100000, backoff: Fixed(1ms)),
+            r#"name: "a", trace: Off, nodes: 2, protocol: RetryRpc(timeout: 10ms, retries: 100000, backoff: Immediate),
             workload: [(at: 2s, node: 1, do: Call(Add(1)))], stop: (events: 10000000),
             faults: [Crash(node: 0, at: 1s, for: 20min), Crash(node: 0, at: {hours}h, for: 1s)]"#
         )));

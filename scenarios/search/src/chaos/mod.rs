@@ -345,7 +345,7 @@ impl Chaos {
         for number in (0..faulty_runs).take_while(|_| is_complete) {
             let mut faulty = scenario.clone();
             chaos.apply(chaos.generate_profiled_run(number), scenario, &mut faulty);
-            let run = Replications::checking(faulty, CheckSelection::NONE).run();
+            let run = Replications::checking(faulty, CheckSelection::NONE).shorten_waits().run();
             chaos.learn(scenario, &run);
         }
         if chaos.writes == 0
