@@ -41,7 +41,7 @@ fn every_call_survives_lost_packets(seeds: u64) {
             format!("faults: [Degrade(loss: 0.3, {schedule})]"),
             format!("faults: [Isolate(node: {}, {schedule})]", rng.random_range(0..3)),
         ];
-        let cause = &cause[seed as usize % cause.len()];
+        let cause = &cause[usize::try_from(seed).expect("a seed should be small") % cause.len()];
         let size = ["0B", "20KiB"].choose(&mut rng).unwrap();
         let call =
             format!(r#"every: 10ms, count: 100, do: Call(endpoint: "api.get", size: {size})"#);

@@ -46,7 +46,7 @@ fn permanent_fault(peers: &str, links: &str, rng: &mut ChaCha8Rng) -> String {
 fn a_day_of_futile_retransmissions_takes_few_events(seeds: u64) {
     for seed in 0..seeds {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
-        let links = LINKS[seed as usize % LINKS.len()];
+        let links = LINKS[usize::try_from(seed).expect("a seed should be small") % LINKS.len()];
         let nodes = rng.random_range(4..12);
         let fault = permanent_fault(
             &format!("{}..={}", rng.random_range(2..nodes), nodes - 1),
@@ -73,7 +73,8 @@ fn a_long_outage_takes_few_events(seeds: u64) {
         // These links keep their messages for a peer that restarts.
         let links = ["Reliable", "Logged", "Authenticated", "Weaker(Stubborn(acks: true))"];
         let links = links[rng.random_range(0..links.len())];
-        let kind = ["Crash(node", "Isolate(node", "OneWay(from: 0, to"][seed as usize % 3];
+        let kind = ["Crash(node", "Isolate(node", "OneWay(from: 0, to"]
+            [usize::try_from(seed).expect("a seed should be small") % 3];
         let hours = rng.random_range(12..48);
         let fields = format!(
             r#"seed: {seed}, nodes: 6, links: {links}, stop: (events: 1500000),

@@ -105,7 +105,8 @@ fn changes_of_counts_fit_in_a_message(seeds: u64) {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         for protocol in ["QuorumLog", "InSyncReplicas"] {
             // Some of these keys fill a fetch exactly, and the longest exceed half a message.
-            let length = [8_167, 40_000, rng.random_range(500..30_000)][seed as usize % 3];
+            let length = [8_167, 40_000, rng.random_range(500..30_000)]
+                [usize::try_from(seed).expect("a seed should be small") % 3];
             let publish =
                 |index| format!(r#"(at: 1s, node: 7, do: Publish(key: "{index:0length$}")),"#);
             let records = String::from_iter((0..=100_000 / length).map(publish));

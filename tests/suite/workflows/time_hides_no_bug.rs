@@ -58,7 +58,7 @@ fn python_bug(number: u64, rng: &mut ChaCha8Rng) -> (String, u32) {
         "heartbeat_expires",
         "slow_and_applies_third_twice",
     ];
-    let bug = bugs[number as usize % bugs.len()];
+    let bug = bugs[usize::try_from(number).expect("a seed should be small") % bugs.len()];
     let has_heartbeats = bug == "heartbeat_expires" || rng.random_bool(0.5);
     // Each second of heartbeats takes events.
     let divisor = if has_heartbeats { 15 } else { 1 };
