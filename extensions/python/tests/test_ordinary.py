@@ -359,18 +359,18 @@ class InTime(Safety):
 
 
 @pytest.mark.parametrize(
-    ("request_", "expect", "fields", "end"),
+    ("request_", "expect", "fields"),
     [
-        ('Multicast("a")', ["eventually validity within 5s"], {}, 1.2),
-        ("Slow", [], {}, 2),
-        ("Slow", [], {"workload": [{"at": "3s", "node": 0, "do": term.Slow}]}, 5),
-        ("Slow", [], {"workload": [{"at": "3s", "node": 0, "do": term.Multicast("b")}], "network": SLOW}, 3.9),
-        ("Slow", [], {"faults": [term.Pause(node=1, at="1s", for_="3s")]}, 4),
-        ('Multicast("a")', ["always no_duplication"], {}, 9),
-        ("Slow", ["messages <= 100"], {}, 9),
+        ('Multicast("a")', ["eventually validity within 5s"], {}),
+        ("Slow", [], {}),
+        ("Slow", [], {"workload": [{"at": "3s", "node": 0, "do": term.Slow}]}),
+        ("Slow", [], {"workload": [{"at": "3s", "node": 0, "do": term.Multicast("b")}], "network": SLOW}),
+        ("Slow", [], {"faults": [term.Pause(node=1, at="1s", for_="3s")]}),
+        ('Multicast("a")', ["always no_duplication"], {}),
+        ("Slow", ["messages <= 100"], {}),
     ],
 )
-def test_a_test_ends_when_nothing_is_open(request_, expect, fields, end):
+def test_a_test_runs_to_its_stop_time(request_, expect, fields):
     def run_until(limit):
         stop, assertions = {"at": "9s", "when": term.Never}, ["always in_time", *expect]
         scenario = Scenario(Echo, settings={"limit": limit}, expect=assertions, stop=stop, **fields)
@@ -382,9 +382,9 @@ def test_a_test_ends_when_nothing_is_open(request_, expect, fields, end):
 
         test()
 
-    run_until(end + 0.5)
+    run_until(9.5)
     with pytest.raises(SimulationFailure, match="✘ always in_time"):
-        run_until(end - 0.5)
+        run_until(8.5)
 
 
 class Cached(Node):
