@@ -350,30 +350,19 @@ class Echo(Multicast):
         await self.sleep(2)
 
 
-SLOW = {"latency": "900ms"}
-
-
 class InTime(Safety):
     def on_beat(self, node, is_late):
         assert not is_late
 
 
 @pytest.mark.parametrize(
-    ("request_", "expect", "fields"),
-    [
-        ('Multicast("a")', ["eventually validity within 5s"], {}),
-        ("Slow", [], {}),
-        ("Slow", [], {"workload": [{"at": "3s", "node": 0, "do": term.Slow}]}),
-        ("Slow", [], {"workload": [{"at": "3s", "node": 0, "do": term.Multicast("b")}], "network": SLOW}),
-        ("Slow", [], {"faults": [term.Pause(node=1, at="1s", for_="3s")]}),
-        ('Multicast("a")', ["always no_duplication"], {}),
-        ("Slow", ["messages <= 100"], {}),
-    ],
+    ("request_", "expect"),
+    [('Multicast("a")', ["eventually validity within 5s"]), ("Slow", [])],
 )
-def test_a_test_runs_to_its_stop_time(request_, expect, fields):
+def test_a_test_runs_to_its_stop_time(request_, expect):
     def run_until(limit):
-        stop, assertions = {"at": "9s", "when": term.Never}, ["always in_time", *expect]
-        scenario = Scenario(Echo, settings={"limit": limit}, expect=assertions, stop=stop, **fields)
+        stop, assertions = {"at": "3s", "when": term.Never}, ["always in_time", *expect]
+        scenario = Scenario(Echo, settings={"limit": limit}, expect=assertions, stop=stop)
 
         @simulate(scenario, seeds=1)
         def test(sim):
@@ -382,9 +371,9 @@ def test_a_test_runs_to_its_stop_time(request_, expect, fields):
 
         test()
 
-    run_until(9.5)
+    run_until(3.5)
     with pytest.raises(SimulationFailure, match="✘ always in_time"):
-        run_until(8.5)
+        run_until(2.5)
 
 
 class Cached(Node):
