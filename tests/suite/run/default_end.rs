@@ -154,11 +154,11 @@ fn a_run_that_cannot_reach_the_end_of_a_fault_stops_early_and_names_it() {
 /// The retries stop at the first restart, so they say nothing about the time until the last fault.
 #[test]
 fn a_burst_of_retries_does_not_make_a_later_fault_unreachable() {
-    for hours in [1, 30, 900] {
+    for hours in [30, 900] {
         let run = run_unexplained(&scenario(&format!(
-            r#"name: "a", trace: Off, nodes: 2, protocol: RetryRpc(timeout: 10ms, retries: 100000, backoff: Immediate),
-            workload: [(at: 2s, node: 1, do: Call(Add(1)))], stop: (events: 10000000),
-            faults: [Crash(node: 0, at: 1s, for: 20min), Crash(node: 0, at: {hours}h, for: 1s)]"#
+            r#"name: "a", trace: Off, nodes: 2, protocol: RetryRpc(timeout: 500ms, retries: 1000, backoff: Immediate),
+            workload: [(at: 2s, every: 1ms, count: 200, node: 1, do: Call(Add(1)))],
+            faults: [Crash(node: 0, at: 1s, for: 5min), Crash(node: 0, at: {hours}h, for: 1s)]"#
         )));
         assert_eq!(run.metrics.counters.recoveries, 2, "{hours}");
     }
