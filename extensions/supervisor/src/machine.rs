@@ -84,6 +84,10 @@ pub enum LostChange {
     Rename(PathBuf),
     /// An exchange with the entry at this path.
     Exchange(PathBuf),
+    /// A change of the permissions.
+    Permissions,
+    /// A change of the times.
+    Times,
 }
 
 impl fmt::Display for Loss {
@@ -101,6 +105,10 @@ impl fmt::Display for Loss {
             LostChange::Exchange(other) => {
                 write!(f, "the unsynced exchange of {} and {path} was undone", other.display())
             }
+            LostChange::Permissions => {
+                write!(f, "the unsynced change of the permissions of {path} was undone")
+            }
+            LostChange::Times => write!(f, "the unsynced change of the times of {path} was undone"),
             LostChange::Creation => write!(f, "the unsynced creation of {path} was undone"),
             LostChange::Removal => write!(f, "the unsynced removal of {path} was undone"),
             LostChange::Rename(from) => {

@@ -90,10 +90,6 @@ impl Machine {
         match self.0 {}
     }
 
-    pub fn has_untracked_mappings(&self) -> bool {
-        match self.0 {}
-    }
-
     pub fn lose_power(&self, _: u64) -> io::Result<Vec<Loss>> {
         match self.0 {}
     }

@@ -13,7 +13,9 @@ from typing import NamedTuple
 SECTOR, FILES_PER_CALL = 512, 4
 KEEP_SIZE, PUNCH_HOLE, ZERO_RANGE, FICLONE = 1, 2, 16, 0x40049409
 AT_FDCWD, RENAME_EXCHANGE, SYS_CREAT, SYS_RENAMEAT2 = -100, 2, 85, 316
+PAGE, MAP_FIXED, MS_SYNC, READ_WRITE = 4096, 16, 4, mmap.PROT_READ | mmap.PROT_WRITE
 libc = ctypes.CDLL(None)
+libc.mmap.restype = ctypes.c_void_p
 
 
 class Change(NamedTuple):
@@ -59,6 +61,19 @@ def store(change: Change) -> None:
     mmap.mmap(opened(change), 0)[:1] = change.data[:1]
 
 
+def map_pages(path: str, protection: int, address: int = 0, offset: int = 0, pages: int = 1) -> int:
+    """Maps pages of a file, at `address` unless that is 0."""
+    flags = mmap.MAP_SHARED | (MAP_FIXED if address else 0)
+    start = ctypes.c_void_p(address)
+    return libc.mmap(start, pages * PAGE, protection, flags, os.open(path, os.O_RDWR), ctypes.c_long(offset))
+
+
+def store_after_mprotect(change: Change) -> None:
+    address = map_pages(change.path, mmap.PROT_READ)
+    assert libc.mprotect(ctypes.c_void_p(address), PAGE, READ_WRITE) == 0
+    ctypes.memmove(address, change.data, 1)
+
+
 # A copy asks for more than its source has, as `cp` does.
 ALL = 1 << 30
 Calls = dict[str, Callable[[Change], object]]
@@ -86,6 +101,7 @@ EMPTYING: Calls = {
     "reopen": lambda change: os.open(f"/proc/self/fd/{opened(change)}", os.O_WRONLY | os.O_TRUNC),
     "creat": lambda change: libc.syscall(SYS_CREAT, change.path.encode(), 0o600),
 }
+STORES: Calls = {"mmap": store, "mprotect": store_after_mprotect}
 CALLS: Calls = {
     **WRITES,
     **DURABLE_WRITES,
@@ -95,7 +111,7 @@ CALLS: Calls = {
     "fallocate": lambda change: fallocate(change, 0),
     "punch_hole": lambda change: fallocate(change, PUNCH_HOLE | KEEP_SIZE),
     "failure": fail,
-    "mmap": store,
+    **STORES,
 }
 
 
@@ -116,7 +132,7 @@ def stages(contents: bytes, change: Change) -> Iterator[bytes]:
         yield resized(contents, max(len(contents), offset + len(data)))
     elif call == "failure":
         yield contents
-    elif call == "mmap":
+    elif call in STORES:
         yield written(contents, 0, data[:1])
     else:
         if call == "append":
@@ -135,7 +151,7 @@ def legal_states(base: bytes, changes: list[Change]) -> list[bytes]:
         *torn, complete = stages(previous, change)
         if change.call in DURABLE_WRITES:
             states, torn = [], []
-        elif change.call == "mmap":
+        elif change.call in STORES:
             # The only page and the size persist independently.
             torn = [resized(base, len(complete)), complete[: len(base)] + base[len(complete) :]]
         elif change.call in ("fallocate", *RESIZES):
@@ -162,7 +178,43 @@ def read(path: str) -> bytes:
         return file.read()
 
 
+def store_in_mappings(far: int) -> None:
+    """Changes three pages of a large file and one of a small file, and syncs two adjacent ones."""
+    start = map_pages("large", READ_WRITE, offset=far, pages=4)
+    map_pages("small", READ_WRITE, start + 3 * PAGE)
+    ctypes.memset(start, 1, 3 * PAGE + 1)
+    assert libc.msync(ctypes.c_void_p(start + 2 * PAGE), 2 * PAGE, MS_SYNC) == 0
+
+
+def verify_mappings(far: int) -> None:
+    pages = os.pread(os.open("large", os.O_RDONLY), 3 * PAGE, far)
+    assert pages[2 * PAGE :] == b"\1" * PAGE and read("small") == b"\1mall", "msync has not synced its range"
+    assert pages[:PAGE] in (bytes(PAGE), b"\1" * PAGE)
+    if pages[:PAGE] == bytes(PAGE):
+        print("lost large;")
+
+
+# Each operation on a name or an attribute, with a test of whether it has persisted.
+OPERATIONS: dict[str, tuple[Callable[[], object], Callable[[], bool]]] = {
+    "mkdir": (lambda: os.mkdir("directory"), lambda: os.path.exists("directory")),
+    "exchange": (
+        lambda: libc.syscall(SYS_RENAMEAT2, AT_FDCWD, b"left", AT_FDCWD, b"right", RENAME_EXCHANGE),
+        lambda: (read("left"), read("right")) == (b"right", b"left"),
+    ),
+    "mknod": (lambda: os.mkfifo("fifo"), lambda: os.path.exists("fifo")),
+    "unlink_fifo": (lambda: os.unlink("old_fifo"), lambda: not os.path.exists("old_fifo")),
+    "dangling": (lambda: create("link", b""), lambda: os.path.exists("target")),
+    "chmod": (lambda: os.chmod("by_path", 0o400), lambda: os.stat("by_path").st_mode & 0o777 == 0o400),
+    "fchmod": (
+        lambda: os.fchmod(os.open("by_descriptor", os.O_RDONLY), 0o400),
+        lambda: os.stat("by_descriptor").st_mode & 0o777 == 0o400,
+    ),
+    "utime": (lambda: os.utime("timed", (7, 7)), lambda: os.stat("timed").st_mtime == 7),
+}
+
 rng = random.Random(int(sys.argv[1]))
+operations = rng.sample(sorted(OPERATIONS), len(OPERATIONS))
+far = rng.randrange(1 << 15, 1 << 20) * PAGE
 files = {f"{call}.{index}": call for call in CALLS for index in range(FILES_PER_CALL)}
 plans = {path: (rng.randbytes(rng.randrange(1, 2000)), generate(rng, path, call)) for path, call in files.items()}
 if os.path.exists("source"):
@@ -172,20 +224,28 @@ if os.path.exists("source"):
         if read(path) in [base, *torn]:
             print(f"lost {files[path]};")
     assert {read("left"), read("right")} == {b"left", b"right"}
-    if read("left") == b"left" and not os.path.exists("directory"):
-        print("lost names;")
+    persisted = [OPERATIONS[name][1]() for name in operations]
+    assert persisted == sorted(persisted, reverse=True), f"{operations} did not persist in order: {persisted}"
+    print(*(f"lost {name};" for name in operations[sum(persisted) :]))
+    verify_mappings(far)
     print("verified")
 else:
-    for path in ["source", "left", "right"]:
+    for path in ["source", "left", "right", "by_path", "by_descriptor", "timed", "small", "large"]:
         create(path, path.encode())
+    os.truncate("large", far + 4 * PAGE)
+    os.mkfifo("old_fifo")
+    os.symlink("target", "link")
     for path, (base, _) in plans.items():
         create(path, base)
     os.sync()
-    os.mkdir("directory")
-    assert libc.syscall(SYS_RENAMEAT2, AT_FDCWD, b"left", AT_FDCWD, b"right", RENAME_EXCHANGE) == 0
+    for name in operations:
+        change_entry, has_persisted = OPERATIONS[name]
+        change_entry()
+        assert has_persisted(), f"{name} had no effect"
     for path, (base, changes) in plans.items():
         for change in changes:
             CALLS[change.call](change)
             os.closerange(3, 32)
         assert read(path) == legal_states(base, changes)[-1], f"the changes of {path} had another effect"
+    store_in_mappings(far)
 time.sleep(99)

@@ -176,9 +176,6 @@ impl Host {
     }
 
     fn lose_power(&self, mut fx: Fx<'_>) {
-        if self.hardware.machine.has_untracked_mappings() {
-            fx.mark("mapped_file_kept");
-        }
         let mut losses =
             self.hardware.machine.lose_power(random_seed(fx)).unwrap_or_else(|error| {
                 abort(format!("cannot undo the writes of {}: {error}", self.name))

@@ -41,8 +41,6 @@ const NODES_MAX: u32 = 250;
 #[marks(
     sync = "a program started to sync a file or a directory",
     damaged_file_read = "a program read a file that a fault had damaged",
-    mapped_file_kept = "a power loss spared a mapped file, because stores are tracked only in \
-        files of up to 64 MiB",
     ..TcpSettings::MARKS
 )]
 pub struct ServersSettings {
@@ -205,7 +203,6 @@ impl ProtocolSpec for ServersSettings {
         has_own_transport: true,
         fault_free_only: &["total_availability"],
         fixed_settings: &["workload", "directory"],
-        limit_marks: &["mapped_file_kept"],
         sync_mark: Some("sync"),
         template: Template {
             parameters: r#"workload: GSet, servers: {"db": (command: "/scenario/server")}, client: "/scenario/client""#,

@@ -37,6 +37,8 @@ const MACHINE: Calls = calls! {
     SYS_link SYS_linkat SYS_symlink SYS_symlinkat SYS_mknod SYS_mknodat
     SYS_flock SYS_semop SYS_semtimedop SYS_semctl SYS_msgrcv SYS_msgsnd
 };
+/// The calls that change the permissions of a machine's file.
+pub const PERMISSIONS: Calls = calls! { SYS_chmod SYS_fchmod SYS_fchmodat SYS_fchmodat2 };
 /// The calls with which a program on a machine may poll for the work of another process. They stop
 /// only so that they count toward the time slice.
 pub const POLLED: Calls = calls! {
@@ -73,14 +75,17 @@ fn program(has_machine: bool) -> Vec<u64> {
     let instruction = |code: u32, operand: u32, skip: u64| {
         u64::from(code) | skip << 24 | u64::from(operand) << 32
     };
-    // The offsets of the call number and of the second and fourth argument in `seccomp_data`.
-    let [load_number, load_command, load_flags] =
-        [0, 24, 40].map(|offset| instruction(BPF_LD | BPF_W | BPF_ABS, offset, 0));
+    // The offsets of the call number and of the second to fourth argument in `seccomp_data`.
+    let [load_number, load_command, load_protection, load_flags] =
+        [0, 24, 32, 40].map(|offset| instruction(BPF_LD | BPF_W | BPF_ABS, offset, 0));
     let skip_unless = |call: c_long, count| instruction(BPF_JMP | BPF_JEQ, call as u32, count);
     let [allow, stop] =
         [SECCOMP_RET_ALLOW, SECCOMP_RET_TRACE].map(|action| instruction(BPF_RET, action, 0));
-    let further =
-        if has_machine { [MACHINE, POLLED].concat() } else { calls!(SYS_getpid).to_vec() };
+    let further = if has_machine {
+        [MACHINE, PERMISSIONS, POLLED].concat()
+    } else {
+        calls!(SYS_getpid).to_vec()
+    };
     let mut filter = vec![load_number];
     for (call, _) in [EMULATED, &further, UNSUPPORTED].concat() {
         filter.extend([skip_unless(call, 1), stop]);
@@ -88,6 +93,9 @@ fn program(has_machine: bool) -> Vec<u64> {
     if has_machine {
         let skip_unless_shared = instruction(BPF_JMP | BPF_JSET, MAP_SHARED as u32, 1);
         filter.extend([skip_unless(SYS_mmap, 4), load_flags, skip_unless_shared, stop, allow]);
+        let skip_unless_writable = instruction(BPF_JMP | BPF_JSET, PROT_WRITE as u32, 1);
+        filter.extend([skip_unless(SYS_mprotect, 4), load_protection]);
+        filter.extend([skip_unless_writable, stop, allow]);
         let commands = LOCK_COMMANDS.as_flattened();
         filter.extend([skip_unless(SYS_fcntl, 1 + 2 * commands.len() as u64), load_command]);
         for &command in commands {

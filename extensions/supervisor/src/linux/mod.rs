@@ -374,8 +374,10 @@ impl Supervisor {
                 writes.iter().for_each(|(address, bytes)| thread.id.write(*address, bytes));
                 0
             }
-            State::Syncing(inode, end) => {
-                self.machine.iter().for_each(|it| it.cache().persist(*inode, *end));
+            State::Syncing(parts, end) => {
+                if let Some(machine) = &self.machine {
+                    parts.iter().for_each(|part| machine.cache().persist(part.clone(), *end));
+                }
                 0
             }
             State::Futex(..) => -libc::ETIMEDOUT,
@@ -399,7 +401,8 @@ impl Supervisor {
                 libc::PTRACE_EVENT_SECCOMP => {
                     SYSTEM_CALLS.set(SYSTEM_CALLS.get() + 1);
                     *thread.registers = thread.id.registers();
-                    !self.preempt(&mut thread) && self.on_system_call(&mut thread)
+                    self.observe(&thread)
+                        || !self.preempt(&mut thread) && self.on_system_call(&mut thread)
                 }
                 libc::PTRACE_EVENT_CLONE | libc::PTRACE_EVENT_FORK => {
                     self.on_clone(&thread);

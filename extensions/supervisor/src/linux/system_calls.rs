@@ -92,6 +92,19 @@ impl Supervisor {
         true
     }
 
+    /// Handles a call that only the disk must know of, and returns whether it is one. It has no
+    /// effect on the schedule.
+    pub(super) fn observe(&self, thread: &Thread) -> bool {
+        match (&self.machine, thread.call().0) {
+            (Some(machine), SYS_mprotect) => machine.allow_stores(thread, self.now),
+            (Some(machine), number) if filter::contains(filter::PERMISSIONS, number) => {
+                machine.change_permissions(thread, self.now);
+            }
+            _ => return false,
+        }
+        true
+    }
+
     fn emulate(&mut self, thread: &mut Thread) -> Outcome {
         (self.process_call(thread))
             .or_else(|| self.time_call(thread))

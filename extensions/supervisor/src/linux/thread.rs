@@ -7,6 +7,7 @@ use std::rc::Rc;
 
 use libc::user_regs_struct;
 
+use super::machine::SyncedPart;
 use super::sys::vdso::Vdso;
 use super::sys::{self, Descriptor, PidFd, Tid};
 
@@ -108,8 +109,8 @@ pub enum State {
     /// The thread has opened a named pipe, and waits for the other end. It is stopped at the exit
     /// of its call.
     Opening(PipeEnd),
-    /// The thread waits until the file with this inode has persisted the writes before this number.
-    Syncing(u64, u64),
+    /// The thread waits until these files have persisted the writes before this number.
+    Syncing(Vec<SyncedPart>, u64),
     /// The thread waits to accept one of these signals, or to handle any other.
     Suspended(u64),
     /// The thread waits for this child, or any child, to exit.

@@ -9,6 +9,7 @@ use rustix::fs::{Stat, fcntl_getfl, fstat};
 
 use super::Machine;
 use super::journal::Target;
+use super::page_cache::SyncedPart;
 use super::root::PROC_FILES;
 use crate::START_OF_RUN;
 use crate::linux::Supervisor;
@@ -52,49 +53,14 @@ impl Machine {
                 Outcome::Execute
             }
 
-            SYS_sync | SYS_syncfs | SYS_msync => {
+            SYS_sync | SYS_syncfs => {
                 self.cache().sync_all();
                 Outcome::Return(0)
             }
             SYS_truncate => self.truncate_path(thread, now, wall),
-            SYS_mknod | SYS_mknodat => {
-                self.0.has_fifos.set(true);
-                Outcome::Execute
-            }
-            SYS_utimensat => {
-                let [_, _, seconds, fraction] = thread.id.read_words(third);
-                let time = match fraction.cast_signed() {
-                    UTIME_OMIT => None,
-                    _ if third == 0 => Some(wall),
-                    UTIME_NOW => Some(wall),
-                    _ => Some(seconds.saturating_mul(SECOND).saturating_add(fraction)),
-                };
-                self.set_modified(thread, [first, second], time)
-            }
+            SYS_utimensat => self.change_times(thread, now, wall),
             _ => return None,
         })
-    }
-
-    /// Executes `utimensat`. With a null path, the file is the descriptor itself.
-    fn set_modified(
-        &self,
-        thread: &Thread,
-        [descriptor, path]: [u64; 2],
-        time: Option<u64>,
-    ) -> Outcome {
-        let result = thread.execute();
-        let found = match path {
-            0 => thread.execute_next(SYS_fstat, &[descriptor, thread.scratch()]),
-            _ => thread.execute_next(SYS_newfstatat, &[descriptor, path, thread.scratch(), 0]),
-        };
-        let [device, inode] = thread.id.read_words(thread.scratch());
-        if result >= 0
-            && found == 0
-            && let Some(file) = self.file_id(device, inode)
-        {
-            self.cache().modified.extend(time.map(|time| (file, time)));
-        }
-        Outcome::Return(result)
     }
 
     /// Handles any kind of `open`, given the equivalent arguments of `openat`.
@@ -131,8 +97,8 @@ impl Machine {
             return redirect(&format!("/.proc/{position}"));
         }
 
-        let target =
-            (flags as c_int & O_CREAT != 0).then(|| self.locate(thread, [directory, address]));
+        let target = (flags as c_int & O_CREAT != 0)
+            .then(|| self.locate_final_target(thread, [directory, address]));
         self.open_for_change(thread, arguments, target, now, wall)
     }
 
@@ -166,7 +132,7 @@ impl Machine {
                     self.record_creation(target, now);
                 }
                 Some(Ok(target)) if target.inode == Some(status.st_ino) => (),
-                // The file may have been created through a symbolic link.
+                // The file may have been created at a path that could not be located.
                 Some(_) if id.is_on_disk() && status.st_size == 0 => self.cache().journal.commit(),
                 _ => (),
             }
@@ -240,10 +206,14 @@ impl Supervisor {
         let flags = fcntl_getfl(file).ok()?.bits().cast_signed();
         match number {
             SYS_fsync | SYS_fdatasync => {
-                Some(self.wait_for_disk(State::Syncing(status.st_ino, machine.cache().writes)))
+                let parts = vec![SyncedPart::whole_file(status.st_ino)];
+                Some(self.wait_for_disk(State::Syncing(parts, machine.cache().writes)))
             }
             _ if flags & O_ACCMODE == O_RDONLY => None,
-            SYS_mmap if third as c_int & (PROT_READ | PROT_WRITE) == PROT_READ => None,
+            SYS_mmap if third as c_int & (PROT_READ | PROT_WRITE) == PROT_READ => {
+                machine.cache().map_read_only(file, status.st_ino);
+                None
+            }
             SYS_mmap => {
                 machine.cache().map(file, status.st_ino, self.now);
                 None
@@ -253,38 +223,6 @@ impl Supervisor {
                 self.write_call(machine, thread, file, status, flags)
             }
         }
-    }
-
-    /// Handles an `msync` within one mapping. It syncs the whole file.
-    pub(in crate::linux) fn sync_mapping(&mut self, thread: &Thread) -> Option<Outcome> {
-        let (machine, (SYS_msync, [address, length, flags, ..])) =
-            (self.machine.as_ref()?, thread.call())
-        else {
-            return None;
-        };
-        // Linux ignores `MS_ASYNC`.
-        if flags as c_int & MS_SYNC == 0 {
-            return Some(Outcome::Return(0));
-        }
-        let maps = std::fs::read(format!("/proc/{}/maps", thread.id.0)).ok()?;
-        let maps = String::from_utf8_lossy(&maps);
-        let mapping = maps.lines().find(|line| {
-            let mut range = line.split([' ', '-']).map(|it| u64::from_str_radix(it, 16));
-            let (Some(Ok(start)), Some(Ok(end))) = (range.next(), range.next()) else {
-                return false;
-            };
-            start <= address && address.saturating_add(length) <= end
-        })?;
-        let [_, _, _, device, inode, ..] = Vec::from_iter(mapping.split(' '))[..] else {
-            return None;
-        };
-        let disk = machine.0.device;
-        if device != format!("{:02x}:{:02x}", major(disk), minor(disk)) {
-            return Some(Outcome::Return(0));
-        }
-        let inode = inode.parse().ok()?;
-        let end = machine.cache().writes;
-        Some(self.wait_for_disk(State::Syncing(inode, end)))
     }
 
     pub(super) fn wait_for_disk(&mut self, state: State) -> Outcome {

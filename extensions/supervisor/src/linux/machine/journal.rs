@@ -1,4 +1,4 @@
-//! The directory operations that a power loss can undo.
+//! The directory operations and the changes of attributes that a power loss can undo.
 //!
 //! Operations persist in order, as in a journaling file system, so a power loss undoes a suffix of
 //! them. A sync of a file or a directory persists the operations that involve it, and all earlier
@@ -13,23 +13,25 @@
 
 use std::collections::{BTreeMap, VecDeque};
 use std::ffi::OsStr;
-use std::fs::{self, File, Permissions};
+use std::fs::{self, File, Metadata, Permissions};
 use std::io;
 use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::{FileTypeExt, MetadataExt, symlink};
 use std::path::{Path, PathBuf};
 
 use libc::*;
-use rustix::fs::{AtFlags, CWD, RenameFlags, linkat, renameat_with};
+use rustix::fs::{AtFlags, CWD, FileType, Mode, RenameFlags, linkat, mknodat, renameat_with};
 
 use super::tree::{Entry, copy_file, machine_path};
-use super::{Machine, path_of};
+use super::{FileId, Machine, path_of};
 use crate::linux::outcome::Outcome;
 use crate::linux::thread::Thread;
 use crate::{Loss, LostChange};
 
 /// The number of operations that starts an early commit. Each can keep a file open.
 const OPERATIONS_MAX: usize = 256;
+/// The number of symbolic links that Linux follows in one path.
+const SYMLINKS_MAX: usize = 40;
 
 /// The operations that have not persisted, oldest first.
 #[derive(Default)]
@@ -42,14 +44,18 @@ struct Operation {
     /// The directories and the file that it involves.
     inodes: Vec<u64>,
     loss: Loss,
-    /// The previous contents of the entry at the path of `loss`.
+    /// The previous contents or attribute of the entry at the path of `loss`.
     replaced: Option<Saved>,
 }
 
-enum Saved {
+pub enum Saved {
     File(File),
     Directory(Permissions),
     Symlink(PathBuf),
+    Fifo(Mode),
+    Permissions(Permissions),
+    /// The time of the last modification, if there has been one in this run.
+    Time(FileId, Option<u64>),
 }
 
 /// A directory entry before a call changes it.
@@ -66,6 +72,14 @@ impl Target {
         self.entry.metadata().is_ok_and(|it| it.file_type().is_fifo()).then_some(&self.entry.path)
     }
 
+    pub fn metadata(&self) -> io::Result<Metadata> {
+        self.entry.metadata()
+    }
+
+    pub fn permissions(&self) -> Option<Permissions> {
+        self.metadata().ok().map(|metadata| metadata.permissions())
+    }
+
     fn save(&self) -> io::Result<Option<Saved>> {
         let (Ok(metadata), path) = (self.entry.metadata(), &self.entry.path) else {
             return Ok(None);
@@ -74,6 +88,7 @@ impl Target {
             it if it.is_file() => Some(Saved::File(File::open(path)?)),
             it if it.is_dir() => Some(Saved::Directory(metadata.permissions())),
             it if it.is_symlink() => Some(Saved::Symlink(fs::read_link(path)?)),
+            kind if kind.is_fifo() => Some(Saved::Fifo(Mode::from_raw_mode(metadata.mode()))),
             _ => None,
         })
     }
@@ -101,19 +116,20 @@ impl Journal {
 
     /// Undoes all but the first `kept` operations. Returns them, latest first, each with the inode
     /// that is now at its path. A removed file returns as a copy, which is added to `copies` under
-    /// the old inode.
+    /// the old inode. `modified` has the times of the files.
     pub fn undo(
         &mut self,
         root: &File,
         kept: u64,
         copies: &mut BTreeMap<u64, File>,
+        modified: &mut BTreeMap<FileId, u64>,
     ) -> Vec<(Loss, Option<u64>)> {
         // After an error, the earlier operations count as persisted.
         std::mem::take(&mut self.0)
             .into_iter()
             .skip(kept as usize)
             .rev()
-            .map_while(|it| it.undo(root, copies).ok())
+            .map_while(|it| it.undo(root, copies, modified).ok())
             .collect()
     }
 }
@@ -123,6 +139,7 @@ impl Operation {
         self,
         root: &File,
         copies: &mut BTreeMap<u64, File>,
+        modified: &mut BTreeMap<FileId, u64>,
     ) -> io::Result<(Loss, Option<u64>)> {
         let entry = Entry::find(root, &self.loss.path)?;
         match &self.loss.change {
@@ -150,6 +167,12 @@ impl Operation {
             Some(Saved::Directory(permissions)) => fs::create_dir(&entry.path)
                 .and_then(|()| fs::set_permissions(&entry.path, permissions))?,
             Some(Saved::Symlink(target)) => symlink(target, &entry.path)?,
+            Some(Saved::Fifo(mode)) => mknodat(CWD, &entry.path, FileType::Fifo, mode, 0)?,
+            // A symbolic link would lead to the host's files.
+            Some(Saved::Permissions(_)) if entry.metadata()?.is_symlink() => (),
+            Some(Saved::Permissions(permissions)) => fs::set_permissions(&entry.path, permissions)?,
+            Some(Saved::Time(file, Some(time))) => _ = modified.insert(file, time),
+            Some(Saved::Time(file, None)) => _ = modified.remove(&file),
             None => (),
         }
         Ok((self.loss, entry.metadata().ok().map(|it| it.ino())))
@@ -166,10 +189,13 @@ impl Machine {
     ) -> Option<Outcome> {
         let (number, [first, second, third, fourth, fifth, _]) = thread.call();
         let cwd = AT_FDCWD as u64;
+        if matches!(number, SYS_mknod | SYS_mknodat) {
+            self.0.has_fifos.set(true);
+        }
         let (change, source, target) = match number {
-            SYS_mkdir => (LostChange::Creation, None, [cwd, first]),
+            SYS_mkdir | SYS_mknod => (LostChange::Creation, None, [cwd, first]),
             SYS_link | SYS_symlink => (LostChange::Creation, None, [cwd, second]),
-            SYS_mkdirat => (LostChange::Creation, None, [first, second]),
+            SYS_mkdirat | SYS_mknodat => (LostChange::Creation, None, [first, second]),
             SYS_symlinkat => (LostChange::Creation, None, [second, third]),
             SYS_linkat => (LostChange::Creation, None, [third, fourth]),
             SYS_unlink | SYS_rmdir => (LostChange::Removal, None, [cwd, first]),
@@ -225,7 +251,29 @@ impl Machine {
             machine_path(root, &Path::new("/proc").join(thread.id.0.to_string()).join(link))?
                 .join(path)
         };
-        let entry = Entry::find(root, &path)?;
+        self.locate_path(&path)
+    }
+
+    /// Like [`Machine::locate`], but follows a final symbolic link, also to a missing entry.
+    pub(super) fn locate_final_target(
+        &self,
+        thread: &Thread,
+        path: [u64; 2],
+    ) -> io::Result<Target> {
+        let mut target = self.locate(thread, path)?;
+        for _ in 0..SYMLINKS_MAX {
+            let Ok(link) = fs::read_link(&target.entry.path) else {
+                return Ok(target);
+            };
+            target.path.pop();
+            target = self.locate_path(&target.path.join(link))?;
+        }
+        Err(io::Error::from_raw_os_error(ELOOP))
+    }
+
+    fn locate_path(&self, path: &Path) -> io::Result<Target> {
+        let root = &self.0.root;
+        let entry = Entry::find(root, path)?;
         let path = machine_path(root, &path_of(&entry.directory))?
             .join(path.file_name().unwrap_or_default());
         Ok(Target { path, inode: entry.metadata().ok().map(|it| it.ino()), entry })
@@ -261,7 +309,6 @@ impl Machine {
         if !is_on_disk || source.as_ref().is_some_and(|it| it.inode == target.inode) {
             return;
         }
-        let mut cache = self.cache();
         let directories = source.iter().chain([&target]).map(|it| it.entry.directory.metadata());
         let inodes = directories
             .chain([target.entry.metadata()])
@@ -269,7 +316,25 @@ impl Machine {
             .map(|it| it.ino())
             .chain(target.inode)
             .collect();
-        let loss = Loss { path: target.path, change };
+        self.push_operation(Loss { path: target.path, change }, inodes, replaced, time);
+    }
+
+    /// Records a change of an attribute, which only a sync of the file itself persists.
+    pub(super) fn record_attribute(
+        &self,
+        change: LostChange,
+        target: Target,
+        saved: Saved,
+        time: u64,
+    ) {
+        if target.metadata().is_ok_and(|metadata| metadata.dev() == self.0.device) {
+            let inodes = Vec::from_iter(target.inode);
+            self.push_operation(Loss { path: target.path, change }, inodes, Some(saved), time);
+        }
+    }
+
+    fn push_operation(&self, loss: Loss, inodes: Vec<u64>, replaced: Option<Saved>, time: u64) {
+        let mut cache = self.cache();
         let number = cache.writes;
         cache.writes += 1;
         if cache.journal.0.len() == OPERATIONS_MAX {

@@ -1,9 +1,12 @@
 //! The environment of a network server: its namespaces, files and sockets. A machine outlives its
 //! programs.
 
+mod attributes;
 mod fifos;
 mod files;
 mod journal;
+mod mapped;
+mod mappings;
 mod network;
 mod page_cache;
 mod root;
@@ -34,6 +37,7 @@ use super::sys::{self, namespaces, path_of};
 use super::system_calls::Rejections;
 use crate::{ASSERTIONS, Flow, FlowEvent, Loss, MachineOptions, Options};
 use network::Network;
+pub(super) use page_cache::SyncedPart;
 use page_cache::{FileId, PageCache};
 
 /// A handle to a simulated host. Its files are in memory, and the kernel frees them when the last
@@ -193,13 +197,6 @@ impl Machine {
         Ok(())
     }
 
-    /// Returns whether a file that is mapped for writing is too large to lose stores in a power
-    /// loss.
-    #[must_use]
-    pub fn has_untracked_mappings(&self) -> bool {
-        self.cache().has_untracked_mappings()
-    }
-
     /// Returns the losses of the files that a program has read for the first time since they
     /// occurred. Each is returned once.
     #[must_use]
@@ -240,7 +237,7 @@ impl Machine {
         } else {
             file.write_all_at(&[bytes[offset] ^ 1 << below(8)], offset as u64)?
         }
-        cache.sync(metadata.ino(), u64::MAX);
+        cache.sync(SyncedPart::whole_file(metadata.ino()), u64::MAX);
         Ok(Some((path.with_file_name(name), offset as u64)))
     }
 

@@ -3,33 +3,28 @@
 //! Files are real, and an undo log holds the bytes that each unsynced change replaced. A kernel may
 //! write a file back at any time, so forgetting a log is always a legal outcome. That bounds the
 //! memory of the logs.
-//!
-//! Stores to a mapped file are invisible, so such a file has a copy of its durable contents
-//! instead. The kernel writes mapped pages back independently and at any time, and only `msync` or
-//! `fsync` waits for that (`mmap(2)`, `msync(2)`).
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io;
-use std::os::unix::fs::{FileExt, MetadataExt, PermissionsExt};
+use std::ops::Range;
+use std::os::unix::fs::{MetadataExt, PermissionsExt};
 
 use rand_chacha::rand_core::Rng;
 
 use super::journal::Journal;
+use super::mapped::{MappedFile, WHOLE_FILE};
 use super::path_of;
 use super::tree::machine_path;
 use super::undo::{Change, UndoLog};
+use crate::Loss;
 use crate::linux::durations::SECOND;
-use crate::{Loss, LostChange};
 
 /// The age at which Linux starts to write dirty data back (`vm.dirty_expire_centisecs`).
 const DIRTY_EXPIRY: u64 = 30 * SECOND;
 /// The numbers of dirty files, and of dirty bytes in one file, that start an early writeback.
 const DIRTY_FILES_MAX: usize = 128;
 const DIRTY_BYTES_MAX: u64 = 256 << 20;
-const PAGE: usize = 4_096;
-/// The size of the largest mapped file whose stores can be lost. Each sync copies the file.
-const MAPPED_BYTES_MAX: u64 = 64 << 20;
 
 /// A file of a machine, by the numbers that its programs see.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -57,6 +52,8 @@ pub struct PageCache {
     dirty: BTreeMap<u64, UndoLog>,
     /// The files that have been mapped for writing.
     mapped: BTreeMap<u64, MappedFile>,
+    /// The files whose mappings `mprotect` could make writable.
+    pub read_only_mappings: BTreeMap<u64, File>,
     pub journal: Journal,
     /// The losses of the files that no program has read since, by inode.
     unread_losses: BTreeMap<u64, Loss>,
@@ -74,49 +71,16 @@ pub struct Recorded {
     number: u64,
 }
 
-struct MappedFile {
-    file: File,
-    /// The durable contents, unless the file is too large.
-    durable: Option<Vec<u8>>,
-    /// The time of the last writeback.
-    time: u64,
+/// The part of a file that a sync covers.
+#[derive(Clone, Debug)]
+pub struct SyncedPart {
+    pub inode: u64,
+    pub offsets: Range<u64>,
 }
 
-impl MappedFile {
-    fn read(&self) -> Option<Vec<u8>> {
-        let mut bytes = vec![
-            0;
-            Some(self.file.metadata().ok()?.len()).filter(|it| *it <= MAPPED_BYTES_MAX)?
-                as usize
-        ];
-        self.file.read_exact_at(&mut bytes, 0).ok().map(|()| bytes)
-    }
-
-    /// Restores random changed pages, and perhaps the size. `below` returns a random number below
-    /// its argument.
-    fn lose(&self, below: &mut impl FnMut(u64) -> u64) -> io::Result<Vec<LostChange>> {
-        let loses_all = below(4) > 0;
-        let mut changes = Vec::new();
-        let (Some(mut current), Some(mut durable)) = (self.read(), self.durable.clone()) else {
-            return Ok(changes);
-        };
-        if current.len() != durable.len() && below(2) == 0 {
-            let removed = durable.get(current.len()..).unwrap_or_default();
-            self.file.write_all_at(removed, current.len() as u64)?;
-            self.file.set_len(durable.len() as u64)?;
-            current.truncate(durable.len());
-            changes.push(LostChange::Resize);
-        }
-        durable.resize(current.len(), 0);
-        let mut count = 0;
-        for (index, (old, new)) in durable.chunks(PAGE).zip(current.chunks(PAGE)).enumerate() {
-            if old != new && (loses_all || below(2) == 0) {
-                self.file.write_all_at(old, (index * PAGE) as u64)?;
-                count += 1;
-            }
-        }
-        changes.extend((count > 0).then_some(LostChange::Stores(count)));
-        Ok(changes)
+impl SyncedPart {
+    pub const fn whole_file(inode: u64) -> SyncedPart {
+        SyncedPart { inode, offsets: WHOLE_FILE }
     }
 }
 
@@ -132,6 +96,10 @@ pub fn reopen(file: &File) -> io::Result<File> {
     fs::set_permissions(&path, PermissionsExt::from_mode(0o600))?;
     let reopened = File::options().read(true).write(true).open(&path);
     fs::set_permissions(&path, permissions).and(reopened)
+}
+
+fn has_name(file: &File) -> bool {
+    file.metadata().is_ok_and(|metadata| metadata.nlink() > 0)
 }
 
 impl PageCache {
@@ -169,21 +137,20 @@ impl PageCache {
     /// Starts to track a file that is mapped for writing. Its earlier changes stay unsynced.
     pub fn map(&mut self, file: &File, inode: u64, time: u64) {
         if !self.mapped.contains_key(&inode)
-            && let Ok(file) = reopen(file)
+            && let Ok(mut mapped) = reopen(file).and_then(|file| MappedFile::new(file, time))
         {
-            let mut mapped = MappedFile { file, durable: None, time };
-            mapped.durable = mapped.read();
-            if let (Some(log), Some(durable)) = (self.dirty.remove(&inode), &mut mapped.durable) {
-                log.rewind(durable);
+            if let Some(log) = self.dirty.remove(&inode) {
+                log.rewind(&mut mapped.durable);
                 mapped.time = log.dirty_since().unwrap_or(time);
             }
             self.mapped.insert(inode, mapped);
         }
     }
 
-    /// Returns whether a mapped file is too large to lose stores.
-    pub fn has_untracked_mappings(&self) -> bool {
-        self.mapped.values().any(|it| it.durable.is_none() || it.read().is_none())
+    /// Remembers a file that is open for writing, and mapped only for reading.
+    pub fn map_read_only(&mut self, file: &File, inode: u64) {
+        self.read_only_mappings.retain(|_, file| has_name(file));
+        self.read_only_mappings.extend(reopen(file).map(|file| (inode, file)));
     }
 
     /// Records that a program reads a file.
@@ -191,10 +158,10 @@ impl PageCache {
         self.read_losses.extend(self.unread_losses.remove(&inode));
     }
 
-    /// Makes the stores to a file durable, and the writes whose numbers are below `end`.
-    pub fn sync(&mut self, inode: u64, end: u64) {
-        if let Some(mapped) = self.mapped.get_mut(&inode) {
-            mapped.durable = mapped.read();
+    /// Makes the stores to a part of a file durable, and the writes whose numbers are below `end`.
+    pub fn sync(&mut self, SyncedPart { inode, offsets }: SyncedPart, end: u64) {
+        if self.mapped.get_mut(&inode).is_some_and(|mapped| mapped.sync(offsets).is_err()) {
+            self.mapped.remove(&inode);
         }
         if let Some(log) = self.dirty.get_mut(&inode) {
             log.sync(end);
@@ -203,15 +170,15 @@ impl PageCache {
     }
 
     /// Completes a program's sync of a file or a directory.
-    pub fn persist(&mut self, inode: u64, end: u64) {
-        self.sync(inode, end);
-        self.journal.sync(inode, end);
+    pub fn persist(&mut self, part: SyncedPart, end: u64) {
+        self.journal.sync(part.inode, end);
+        self.sync(part, end);
     }
 
     pub fn sync_all(&mut self) {
         self.dirty.clear();
         self.journal.commit();
-        self.mapped.values_mut().for_each(|it| it.durable = it.read());
+        self.mapped.retain(|_, mapped| mapped.sync(WHOLE_FILE).is_ok());
     }
 
     /// Writes back the changes that are older than `DIRTY_EXPIRY`, and returns the time of the next
@@ -222,13 +189,12 @@ impl PageCache {
         if self.journal.dirty_since().is_some_and(has_expired) {
             self.journal.commit();
         }
-        self.mapped.retain(|_, it| {
-            if !has_expired(it.time) {
+        self.mapped.retain(|_, mapped| {
+            if !has_expired(mapped.time) {
                 return true;
             }
-            it.durable = it.read();
-            it.time = now;
-            it.file.metadata().is_ok_and(|it| it.nlink() > 0)
+            mapped.time = now;
+            has_name(&mapped.file) && mapped.sync(WHOLE_FILE).is_ok()
         });
         let times = self
             .dirty
@@ -242,6 +208,7 @@ impl PageCache {
     /// random suffix of the directory operations.
     pub fn lose_power(&mut self, root: &File, rng: &mut impl Rng) -> io::Result<Vec<Loss>> {
         let mut below = |bound: u64| rng.next_u64() % bound.max(1);
+        self.read_only_mappings.clear();
         let mut changed = Vec::new();
         for log in std::mem::take(&mut self.dirty).into_values() {
             let changes = log.lose(&mut below)?;
@@ -265,7 +232,7 @@ impl PageCache {
         // Losing the files themselves would usually hide the damage to their contents.
         let kept = [0, below(self.journal.len() + 1), self.journal.len()][below(3) as usize];
         let mut copies = BTreeMap::new();
-        losses.extend(self.journal.undo(root, kept, &mut copies));
+        losses.extend(self.journal.undo(root, kept, &mut copies, &mut self.modified));
         for (inode, copy) in copies {
             if let Some(time) = self.modified.remove(&FileId::on_disk(inode)) {
                 self.modified.insert(FileId::on_disk(copy.metadata()?.ino()), time);

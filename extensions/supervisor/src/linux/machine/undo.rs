@@ -4,6 +4,7 @@ use std::fs::File;
 use std::io;
 use std::os::unix::fs::FileExt;
 
+use super::mapped::Contents;
 use crate::LostChange;
 
 /// The number of bytes that a disk writes atomically.
@@ -114,13 +115,10 @@ impl UndoLog {
     }
 
     /// Turns a copy of the file's contents into its contents before all changes.
-    pub fn rewind(&self, contents: &mut Vec<u8>) {
+    pub fn rewind(&self, contents: &mut Contents) {
         for undo in self.entries.iter().rev() {
-            contents.resize(undo.old_size as usize, 0);
-            if !undo.old_bytes.is_empty() {
-                let offset = undo.change.destroyed(undo.old_size).0 as usize;
-                contents[offset..][..undo.old_bytes.len()].copy_from_slice(&undo.old_bytes);
-            }
+            contents.resize(undo.old_size);
+            contents.write(undo.change.destroyed(undo.old_size).0, &undo.old_bytes);
         }
     }
 

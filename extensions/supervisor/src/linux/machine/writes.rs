@@ -11,7 +11,7 @@ use libc::*;
 use rustix::fs::{Stat, tell};
 use rustix::io::ioctl_fionread;
 
-use super::page_cache::reopen;
+use super::page_cache::{SyncedPart, reopen};
 use super::undo::Change;
 use super::{FileId, Machine};
 use crate::linux::Supervisor;
@@ -94,7 +94,7 @@ impl Supervisor {
         if thread.execute() <= 0 {
             return Some(Outcome::Execute);
         }
-        machine.cache().persist(status.st_ino, u64::MAX);
+        machine.cache().persist(SyncedPart::whole_file(status.st_ino), u64::MAX);
         Some(self.wait_for_disk(State::Throttled))
     }
 }
