@@ -121,6 +121,21 @@ fn changes_of_counts_fit_in_a_message(seeds: u64) {
     }
 }
 
+fn an_assignment_of_many_partitions_fits_in_a_message(seeds: u64) {
+    for seed in 0..seeds {
+        let mut rng = ChaCha8Rng::seed_from_u64(seed);
+        let partitions = rng.random_range(6_000..12_000);
+        let loss = if seed % 2 == 0 { "0.0" } else { "0.005" };
+        let rebalance = ["Eager", "Cooperative"].choose(&mut rng).unwrap();
+        assert_fits(&format!(
+            r#"seed: {seed}, nodes: 4, network: (loss: {loss}),
+            protocol: PartitionedLog(partitions: {partitions}, consumers: 2, rebalance: {rebalance}),
+            workload: [(at: 100ms, every: 50ms, count: 20, node: 3, do: Publish)],
+            faults: [Crash(node: 2, at: 500ms)], expect: [{NO_LOSS}], stop: (at: 20s)"#
+        ));
+    }
+}
+
 #[test]
 #[ignore = "slow: dead-letters 9,000 messages"]
 fn a_replay_of_many_dead_letters_fits_in_a_message() {
@@ -132,5 +147,6 @@ fn a_replay_of_many_dead_letters_fits_in_a_message() {
     );
 }
 
+in_both_tiers!(an_assignment_of_many_partitions_fits_in_a_message, 2, 12);
 in_both_tiers!(changes_of_counts_fit_in_a_message, 3, 30);
 in_both_tiers!(batches_and_states_fit_in_a_message, 2, 20);

@@ -667,23 +667,23 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
     fn send_assignment(&self, group_number: u8, member: NodeId, fx: &mut impl Effects<Self>) {
         let group = &self.groups[&group_number];
         let generation = group.generation();
-        if self.settings.partition.is_some() {
-            let partitions = group.assignment(member).collect();
-            return fx
-                .send(member, Either::Right(GroupMessage::SyncGroup { generation, partitions }));
-        }
-        let mut positions = Vec::new();
+        let has_offsets = self.settings.partition.is_none();
+        let mut assignment = Vec::new();
         for partition in group.assignment(member) {
-            let offset = self.store.resume_offset(group_number, partition);
-            let Some(offset) = offset.or_else(|| self.reset_offset(group_number, partition, fx))
-            else {
-                let msg = GroupMessage::NoOffset { generation, partition };
-                return fx.send(member, Either::Right(msg));
-            };
-            positions.push(PartitionOffset { partition, offset });
+            let mut offset = None;
+            if has_offsets {
+                let committed = self.store.resume_offset(group_number, partition);
+                offset = committed.or_else(|| self.reset_offset(group_number, partition, fx));
+                if offset.is_none() {
+                    let msg = GroupMessage::NoOffset { generation, partition };
+                    return fx.send(member, Either::Right(msg));
+                }
+            }
+            assignment.push((partition, offset));
         }
-        let msg = GroupMessage::Assign { generation, positions };
-        fx.send(member, Either::Right(msg));
+        for msg in GroupMessage::assigning(generation, &assignment, has_offsets) {
+            fx.send(member, Either::Right(msg));
+        }
     }
 
     /// Returns the starting offset for a group without a valid committed offset in `partition`.

@@ -25,7 +25,7 @@ use macros::payload;
 
 use super::counts::KeyCounts;
 use super::group::{ConsumerGroups, Generation, RebalanceProtocol};
-use super::message::{CommitMode, GroupMessage, Message};
+use super::message::{CommitMode, GroupMessage, LISTED_PARTITIONS_MAX, Message};
 use super::partition::LogRecord;
 use crate::{
     IndicationOnly, MessageEvent, MessageId, Messaging, PartitionOffset, ProducerId,
@@ -108,6 +108,8 @@ pub struct LogConsumer<Q> {
     generation: Generation,
     /// Current batch of each assigned partition.
     partitions: BTreeMap<u32, Batch>,
+    /// The parts of an assignment that have arrived, and its generation.
+    partial_assignment: (Generation, BTreeMap<u32, Option<u64>>),
     /// Partitions whose batch is ready for processing. The consumer is processing the batch of the
     /// first partition.
     work_queue: VecDeque<u32>,
@@ -191,6 +193,7 @@ impl<Q> LogConsumer<Q> {
             incarnation: 0,
             generation: Generation::default(),
             partitions: BTreeMap::new(),
+            partial_assignment: Default::default(),
             work_queue: VecDeque::new(),
             details_received: None,
             counts: KeyCounts::default(),
@@ -307,6 +310,9 @@ impl<Q: AtLeast<FairLoss>> LogConsumer<Q> {
                 let assignment = partitions.iter().map(|partition| (*partition, None));
                 self.on_assignment(generation, assignment.collect(), fx);
             }
+            GroupMessage::AssignPart { generation, total, partitions } => {
+                self.on_assignment_part(generation, total, partitions, fx);
+            }
             GroupMessage::OffsetFetchResponse { generation, token, position }
                 if generation == self.generation =>
             {
@@ -378,8 +384,14 @@ impl<Q: AtLeast<FairLoss>> LogConsumer<Q> {
             generation,
             fetch_positions: partitions.iter().map(position).collect(),
         };
-        if !self.settings.has_partition_leaders || partitions.is_empty() {
-            return fx.send(self.settings.broker, Either::Right(poll(self.generation, partitions)));
+        if partitions.is_empty() {
+            return fx.send(self.settings.broker, Either::Right(poll(self.generation, &[])));
+        }
+        if !self.settings.has_partition_leaders {
+            for part in partitions.chunks(LISTED_PARTITIONS_MAX) {
+                fx.send(self.settings.broker, Either::Right(poll(self.generation, part)));
+            }
+            return;
         }
         for &partition in partitions {
             let batch = &self.partitions[&partition];
@@ -435,6 +447,28 @@ impl<Q: AtLeast<FairLoss>> LogConsumer<Q> {
         self.send_heartbeat_and_retry(fx);
         if was_interrupted {
             self.restart_processing(fx);
+        }
+    }
+
+    /// Collects the parts of the newest assignment, and applies it when it is complete.
+    fn on_assignment_part(
+        &mut self,
+        generation: Generation,
+        total: u32,
+        partitions: Assignment,
+        fx: &mut impl Effects<Self>,
+    ) {
+        let (newest, collected) = &mut self.partial_assignment;
+        if generation < *newest || generation <= self.generation {
+            return;
+        }
+        if generation > mem::replace(newest, generation) {
+            collected.clear();
+        }
+        collected.extend(partitions);
+        if collected.len() == total as usize {
+            let assignment = mem::take(collected).into_iter().collect();
+            self.on_assignment(generation, assignment, fx);
         }
     }
 

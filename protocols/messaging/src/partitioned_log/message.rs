@@ -1,5 +1,6 @@
 //! Messages between a log broker and the members of a consumer group.
 
+use alloc::vec;
 use alloc::vec::Vec;
 use core::fmt;
 
@@ -130,9 +131,46 @@ pub enum GroupMessage {
     },
     /// Broker to consumer: confirms the `Produce` request with this ID.
     Produced(MessageId),
+    /// Replaces an `Assign` or a `SyncGroup` that has too many partitions for one message.
+    AssignPart {
+        /// Generation of the assignment.
+        generation: Generation,
+        /// Number of partitions in the whole assignment.
+        total: u32,
+        /// Some of them, with their starting offsets if the broker stores those.
+        partitions: Vec<(u32, Option<u64>)>,
+    },
 }
 
+/// The number of partitions that one message lists, which keeps it below 32 KiB.
+pub(super) const LISTED_PARTITIONS_MAX: usize = 2_000;
+
 impl GroupMessage {
+    /// Returns the messages that carry an assignment.
+    pub(super) fn assigning(
+        generation: Generation,
+        assignment: &[(u32, Option<u64>)],
+        has_offsets: bool,
+    ) -> Vec<GroupMessage> {
+        if assignment.len() > LISTED_PARTITIONS_MAX {
+            let total = u32::try_from(assignment.len()).expect("partitions should have numbers");
+            let part = |partitions: &[_]| GroupMessage::AssignPart {
+                generation,
+                total,
+                partitions: partitions.to_vec(),
+            };
+            return assignment.chunks(LISTED_PARTITIONS_MAX).map(part).collect();
+        }
+        if has_offsets {
+            let positions = assignment.iter().filter_map(|&(partition, offset)| {
+                offset.map(|offset| PartitionOffset { partition, offset })
+            });
+            return vec![GroupMessage::Assign { generation, positions: positions.collect() }];
+        }
+        let partitions = assignment.iter().map(|(partition, _)| *partition).collect();
+        vec![GroupMessage::SyncGroup { generation, partitions }]
+    }
+
     /// Returns the partition whose leader handles this request from a consumer. The leader of
     /// partition 0 is the group coordinator.
     pub(super) fn destination(&self) -> u32 {
@@ -192,6 +230,9 @@ impl fmt::Display for GroupMessage {
                 write!(f, "Produce{{{id} p{partition}, {}}}", records.len())
             }
             GroupMessage::Produced(id) => write!(f, "Produced{{{id}}}"),
+            GroupMessage::AssignPart { generation, total, partitions } => {
+                write!(f, "AssignPart{{{generation}, {} of {total}}}", partitions.len())
+            }
         }
     }
 }
