@@ -73,8 +73,14 @@ fn a_long_outage_takes_few_events(seeds: u64) {
         // These links keep their messages for a peer that restarts.
         let links = ["Reliable", "Logged", "Authenticated", "Weaker(Stubborn(acks: true))"];
         let links = links[rng.random_range(0..links.len())];
-        let kind = ["Crash(node", "Isolate(node", "OneWay(from: 0, to"]
-            [usize::try_from(seed).expect("a seed should be small") % 3];
+        let faults = [
+            "Omission(receive: 1.0, node",
+            "Crash(node",
+            "Degrade(loss: 1.0, from: 0, to",
+            "Isolate(node",
+            "OneWay(from: 0, to",
+        ];
+        let kind = faults[usize::try_from(seed).expect("a seed should be small") % faults.len()];
         let hours = rng.random_range(12..48);
         let fields = format!(
             r#"seed: {seed}, nodes: 6, links: {links}, stop: (events: 1500000),
@@ -84,6 +90,18 @@ fn a_long_outage_takes_few_events(seeds: u64) {
         );
         assert_eq!(run(&fields).verdict, Verdict::Pass, "{fields}");
     }
+}
+
+#[test]
+#[ignore = "slow: simulates five million events"]
+fn many_long_outages_take_few_events() {
+    let crash = |day| format!("Crash(node: 2..=5, at: {}h, for: 23h),", 24 * day);
+    let fields = format!(
+        r#"nodes: 6, faults: [{}], workload: [(at: 1s, every: 24h, count: 20, node: 0, do: Multicast("m"))],
+        expect: ["always no_creation", "deliveries >= 120"]"#,
+        String::from_iter((0..20).map(crash))
+    );
+    assert_eq!(run(&fields).verdict, Verdict::Pass, "{fields}");
 }
 
 /// Node 1 has the message and can never acknowledge it, until it loses its state after an hour.

@@ -1,5 +1,6 @@
 //! Suspends [futile retransmissions](crate::sim::links), so that they cannot exhaust the events of a
-//! long run. The same applies during a long outage: a crash of the peer, or a partition.
+//! long run. The same applies during a long outage: a crash of the peer, or a fault that drops
+//! every message to it.
 //!
 //! At each timeout, a link reports the peers for which a retransmission was due, and skips those
 //! that are suspended. The engine resumes a peer as soon as a retransmission can be useful.
@@ -22,6 +23,10 @@ const FUTILE_EVENTS_MAX: u64 = 30_000;
 /// The same for the timeouts of one outage. It is higher, because a resumed link retransmits
 /// immediately, and so recovers a little sooner than a real one.
 const OUTAGE_EVENTS_MAX: u64 = 1_000_000;
+
+/// The number of events in all outages of a run from which each further one gets only
+/// [`FUTILE_EVENTS_MAX`].
+const ALL_OUTAGES_EVENTS_MAX: u64 = 3 * OUTAGE_EVENTS_MAX;
 
 /// The backlog of an uplink from which retransmissions are not suspended, because they delay the
 /// protocol's messages.
@@ -61,7 +66,10 @@ impl AnyEngine<'_> {
         }
         if !in_outage.is_empty() {
             self.links.outage_events += events;
-            if self.links.outage_events > OUTAGE_EVENTS_MAX {
+            self.links.all_outages_events += events;
+            let is_exhausted = self.links.all_outages_events > ALL_OUTAGES_EVENTS_MAX;
+            let limit = if is_exhausted { FUTILE_EVENTS_MAX } else { OUTAGE_EVENTS_MAX };
+            if self.links.outage_events > limit {
                 peers.extend(in_outage);
             }
         }
@@ -73,7 +81,7 @@ impl AnyEngine<'_> {
     /// Returns whether no frame of `node` can reach `peer` before the next start or end of a fault.
     fn has_outage(&self, node: NodeId, peer: NodeId) -> bool {
         let is_direct = || self.local_link(node).is_some_and(|link| link.flooding_hops().is_none());
-        !self.processes.is_up(peer) || self.faults.is_partitioned(node, peer) && is_direct()
+        !self.processes.is_up(peer) || self.faults.blocks_now(node, peer) && is_direct()
     }
 
     /// Suspends some peers of a link, unless their retransmissions can affect the run.
