@@ -7,7 +7,7 @@ import os
 import sys
 from array import array
 from collections import deque
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from copy import copy
 from enum import Enum, EnumMeta
 from types import CellType, FunctionType, ModuleType
@@ -51,6 +51,14 @@ def user_modules() -> list[ModuleType]:
     """Returns the user's modules, in the order of their imports."""
     modules = list(sys.modules.values())
     return [it for it in modules if isinstance(it, ModuleType) and is_user_file(vars(it).get("__file__"))]
+
+
+def _modules_of(classes: Iterable[type]) -> list[ModuleType]:
+    """Returns the modules of the packages that define these classes of nodes, even if they are installed."""
+    bases = [base for cls in classes for base in cls.__mro__ if issubclass(base, Node)]
+    packages = {base.__module__.partition(".")[0] for base in bases} - {__package__}
+    modules = list(sys.modules.items())
+    return [module for name, module in modules if isinstance(module, ModuleType) and name.partition(".")[0] in packages]
 
 
 def install() -> None:
@@ -131,15 +139,16 @@ class SharedState:
     current: ClassVar[SharedState | None] = None
     early_results: ClassVar[list[tuple[str, Any]]] = []
 
-    def __init__(self) -> None:
+    def __init__(self, node_classes: Iterable[type]) -> None:
         self.constants: dict[int, int] = {}
         self._objects: dict[int, Any] = {}
         self._names: list[str] = []
         self._live: list[Any] = []
         self._saved: list[Any] = []
         self._module_count = len(sys.modules)
-        self._modules = {it.__name__ for it in user_modules()}
-        self.watch([*((it.__name__, it) for it in user_modules()), *self.early_results], self.constants)
+        modules = {module.__name__: module for module in [*user_modules(), *_modules_of(node_classes)]}
+        self._modules = set(modules)
+        self.watch([*modules.items(), *self.early_results], self.constants)
         SharedState.current = self
 
     def is_unchanged(self) -> bool:

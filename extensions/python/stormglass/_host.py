@@ -98,7 +98,7 @@ class Host:
             import pdb
 
             pdb.set_trace = self.set_trace
-        self.shared_state = _guards.SharedState()
+        self.shared_state = _guards.SharedState(part.cls for part in self.program.parts)
         _output.listen(None)
         gc.freeze()
         return json.dumps(description)

@@ -5,6 +5,7 @@ Each program has one kind of object in a random place. Its control only uses an 
 
 from __future__ import annotations
 
+import os
 import random
 import textwrap
 from typing import NamedTuple
@@ -188,6 +189,16 @@ def test_every_kind_of_state_is_shared(project: Project, kind: Kind) -> None:
 def test_every_place_is_shared(project: Project, place: Place) -> None:
     rng = random.Random(place.keep)
     check(project, rng.choice(KINDS), place, rng.random() < 0.3)
+
+
+def test_an_installed_protocol_shares_its_state(project: Project, monkeypatch: pytest.MonkeyPatch) -> None:
+    write(project, "", Kind("self", "pass"))
+    project.write("site-packages/library/counter.py", "import itertools\nSERIALS = itertools.count()\n")
+    node = NODE.format(find="counter.SERIALS", change="next(x)")
+    project.write("site-packages/library/__init__.py", f"{PRELUDE}\nfrom . import counter\n{node}")
+    project.write("node.py", "import library\n\nclass Student(library.Student):\n    pass\n")
+    monkeypatch.setenv("PYTHONPATH", str(project.path / "site-packages"), prepend=os.pathsep)
+    project.run("stormglass run s.ron", 3, "which all nodes and all runs share")
 
 
 @pytest.mark.parametrize("kind", [Kind("numpy.zeros(3)", "x += 1"), Kind("numpy.random.default_rng(1)", "x.random()")])
