@@ -124,4 +124,28 @@ fn an_outage_lowers_the_throughput_by_its_share_of_the_workload() {
     }
 }
 
+/// The server cannot be reached for a part of ten seconds, so its cores are idle.
+#[test]
+fn a_blocked_closed_loop_lowers_the_utilization_by_its_share_of_the_workload() {
+    let system = System {
+        fields: r#"services: {"api": (on: {"get": [Cpu(5ms)]})}"#.to_owned(),
+        request: r#"do: Call("api.get")"#,
+        late_request: None,
+        late_message: "",
+        rates: &["utilization(api)"],
+    };
+    for seed in 0..4 {
+        let rng = &mut ChaCha8Rng::seed_from_u64(seed);
+        let workload = format!("(clients: 2, think: 20ms, until: 10s, {})", system.request);
+        let start = rng.random_range(3..9);
+        let cut = format!(r#"faults: [Isolate(node: "api", at: {start}s)]"#);
+        let expected = rates(&system, &workload, "").0[0] * f64::from(start) / 10.0;
+        let (measured, project) = rates(&system, &workload, &cut);
+        assert!(
+            (measured[0] / expected - 1.0).abs() <= 0.05,
+            "{measured:?}, {expected}\n{project}"
+        );
+    }
+}
+
 in_both_tiers!(holds, 12, 200);

@@ -34,6 +34,18 @@ pub struct Metric {
     /// [`Operations`](super::Operations). It is then final once the workload has ended and none is
     /// open, even if the protocol never becomes idle.
     pub depends_only_on_results: bool,
+    /// Set if the metric divides the messages of the protocol by a count of the port.
+    pub messages_per: Option<MessagesPer>,
+}
+
+/// The definition of a metric that divides the messages of a protocol, including those that a node
+/// sends to itself.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct MessagesPer {
+    /// The metric that is the divisor.
+    pub divisor: &'static str,
+    /// The mark that accompanies each message that does not count.
+    pub except_mark: &'static str,
 }
 
 impl Metric {
@@ -87,6 +99,7 @@ impl Metric {
             completions: None,
             operation: "operation",
             depends_only_on_results: false,
+            messages_per: None,
         }
     }
 
@@ -112,6 +125,12 @@ impl Metric {
     #[must_use]
     pub const fn of_results(self) -> Metric {
         Metric { depends_only_on_results: true, ..self }
+    }
+
+    /// Sets [`Metric::messages_per`].
+    #[must_use]
+    pub const fn of_messages(self, definition: MessagesPer) -> Metric {
+        Metric { messages_per: Some(definition), ..self }
     }
 
     /// Returns a copy with a different unit.
@@ -218,6 +237,8 @@ pub struct WorkloadRate {
     pub window: [SimTime; 2],
     /// The numerator and the denominator, which is never zero.
     pub ratio: (u64, u64),
+    /// The ratio after the window, if the workload stalls there. `None` if it is undefined.
+    pub while_stalled: Option<(u64, u64)>,
     /// Whether only a further request could change the value.
     pub is_final: bool,
 }

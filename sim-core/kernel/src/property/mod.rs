@@ -53,7 +53,8 @@ pub use ledger::{
 };
 pub use liveness::{Eventually, Liveness, eventually, leads_to};
 pub use metric::{
-    MeasuredValue, Measurement, Metric, MetricKind, MetricUnit, Windowing, WorkloadRate,
+    MeasuredValue, Measurement, MessagesPer, Metric, MetricKind, MetricUnit, Windowing,
+    WorkloadRate,
 };
 pub use observation::{CrashKind, Delayer, Observation};
 pub use operations::Operations;

@@ -108,6 +108,7 @@ impl Rate {
             Some(WorkloadRate {
                 window: [first.at, last.at],
                 ratio,
+                while_stalled: Some((0, 1)),
                 is_final: !has_open_operations,
             })
         });
@@ -130,7 +131,12 @@ impl Rate {
         let capacity = (last.capacity - first.capacity).checked_sub(unknown)?;
         let ratio = narrow((last.amount - first.amount).min(capacity), capacity)?;
         let is_final = !has_open_operations && unknown == 0;
-        Some(WorkloadRate { window: [first.at, last.at], ratio, is_final }.into_measurement(name))
+        let known = self.checkpoint(known_until);
+        let later_capacity = known.capacity.saturating_sub(last.capacity);
+        let while_stalled =
+            narrow((known.amount - last.amount).min(later_capacity), later_capacity);
+        let rate = WorkloadRate { window: [first.at, last.at], ratio, while_stalled, is_final };
+        Some(rate.into_measurement(name))
     }
 
     /// Returns the bounds of the window, if there was a request.
@@ -157,13 +163,16 @@ impl Rate {
 }
 
 impl WorkloadRate {
-    /// Returns the rate in a window that lasts at least `until`, if the added time adds no amount.
+    /// Returns the rate of a workload that stalls at the end of its window, and lasts until `until`.
     #[must_use]
     pub fn extended_to(self, until: SimTime) -> WorkloadRate {
         let [from, end] = self.window;
+        let Some((later_amount, later_capacity)) = self.while_stalled else { return self };
         let window = [from, end.max(until)];
-        let numerator = u128::from(self.ratio.0) * nanos(from, end);
-        let denominator = u128::from(self.ratio.1) * nanos(from, window[1]);
+        let [amount, capacity] = [self.ratio.0, self.ratio.1].map(u128::from);
+        let later_amount = u128::from(later_amount) * capacity / u128::from(later_capacity);
+        let numerator = amount * nanos(from, end) + later_amount * nanos(end, window[1]);
+        let denominator = capacity * nanos(from, window[1]);
         narrow(numerator, denominator).map_or(self, |ratio| WorkloadRate { window, ratio, ..self })
     }
 
@@ -225,6 +234,7 @@ mod tests {
             let expected = WorkloadRate {
                 window: [from, until].map(SimTime::from_nanos),
                 ratio: (successes(until).count() as u64 * 1_000_000_000, until - from),
+                while_stalled: Some((0, 1)),
                 is_final: true,
             };
             let measured = rate.per_second("rate", total, false, &end).last();

@@ -28,8 +28,8 @@ use kernel::canonical::digest;
 use kernel::id::NodeId;
 use kernel::port_spec::{MetricSpec, PropertySpec};
 use kernel::property::{
-    Caveat, CheckResult, Measurement, Metric, Moment, Observation, Property, PropertyInfo,
-    PropertyKind, RunEnd, Violation, Windowing, eventually,
+    Caveat, CheckResult, Measurement, MessagesPer, Metric, Moment, Observation, Property,
+    PropertyInfo, PropertyKind, RunEnd, Violation, Windowing, eventually,
 };
 use kernel::property::{Column, Operations, Sample};
 
@@ -172,7 +172,8 @@ pub const METRICS: MetricSpec<MaelstromPort> = MetricSpec {
         Metric::number(
             "messages_per_operation",
             "messages between nodes and services per operation, without those of clients",
-        ),
+        )
+        .of_messages(MessagesPer { divisor: "operations", except_mark: "client_message_relayed" }),
         Metric::fraction(
             "ok_ratio",
             "fraction of the completed operations that succeeded, without the final ones; a missing \
