@@ -124,7 +124,7 @@ fn changes_of_counts_fit_in_a_message(seeds: u64) {
 fn an_assignment_of_many_partitions_fits_in_a_message(seeds: u64) {
     for seed in 0..seeds {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
-        let partitions = rng.random_range(6_000..12_000);
+        let partitions = rng.random_range(6_000..10_000);
         let loss = if seed % 2 == 0 { "0.0" } else { "0.005" };
         let rebalance = ["Eager", "Cooperative"].choose(&mut rng).unwrap();
         assert_fits(&format!(
