@@ -208,7 +208,12 @@ impl Case {
         job.stdout.take().unwrap().read_to_string(&mut replies).unwrap();
         job.wait().unwrap();
         let reply: Value = serde_json::from_str(replies.rsplit('\x1e').next().unwrap()).unwrap();
-        Outcome::from_json(&reply["result"])
+        let mut outcome = Outcome::from_json(&reply["result"]);
+        // The other front ends have a line of their own for these.
+        if let Some(untried) = outcome.reason.find("; not tried: ") {
+            outcome.reason.truncate(untried);
+        }
+        outcome
     }
 
     /// Compares all front ends that can express this search, and returns their conclusion.
