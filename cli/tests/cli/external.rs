@@ -575,6 +575,77 @@ def handle(body):
     project.expect("trace latest --kinds log", 0, &[" INFO handling a request"]);
 }
 
+/// Returns a project in `outer` whose nodes each change a file, and the path of that file. The seed
+/// chooses its place, and the reason why it is not among the first copies.
+fn project_with_far_file(outer: &Path, seed: u64, change: &str) -> (Project, &'static str) {
+    let handler = format!(
+        r#"
+import shutil
+def handle(body):
+    path = "".join(reversed(sys.argv[1]))
+    text = open(path).read() + me
+    {change}
+    assert open(path).read() == text and text.removeprefix("original").replace(me, "") == "", text
+    return {{"id": text}}
+"#
+    );
+    let project = Project::with_handler(&handler).moved_into(outer);
+    let places = ["../data/f", "wide/f", "link/f", "../f", "wide/deep/f", "target/f"];
+    let place = places[usize::try_from(seed).expect("a seed should be small") % places.len()];
+    for directory in ["../data", "wide/deep", "target"] {
+        fs::create_dir_all(project.path().join(directory)).expect("the directory should be new");
+    }
+    std::os::unix::fs::symlink("../data", project.path().join("link"))
+        .expect("the link should be new");
+    (0..1_030).for_each(|number| project.write(&format!("wide/{number}"), ""));
+    project.write(place, "original");
+    (project, place)
+}
+
+fn a_write_by_a_relative_path_is_private_or_refused(seeds: u64) {
+    if !has_python_and_ptrace() {
+        return;
+    }
+    let changes = [
+        r#"open(path, "w").write(text)"#,
+        r#"open(path + "~", "w").write(text); os.rename(path + "~", path)"#,
+        r#"os.unlink(path); open(os.path.abspath(path), "x").write(text)"#,
+        r#"shutil.rmtree(os.path.dirname(path) + "/deep", True); os.truncate(path, 0); open(path, "a").write(text)"#,
+        r#"here = os.getcwd(); os.chdir(os.path.dirname(path)); open("f", "r+").write(text); os.chdir(here)"#,
+    ];
+    for seed in 0..seeds {
+        let outer = temp_dir();
+        let change =
+            changes[usize::try_from(seed).expect("a seed should be small") % changes.len()];
+        let (project, place) = project_with_far_file(outer.path(), seed, change);
+        for mode in ["Supervised", "RealTime"] {
+            // Only the supervisor keeps a node out of the directories of tools.
+            if mode == "RealTime" && (place == "target/f" || seed >= 6) {
+                continue;
+            }
+            let reversed = String::from_iter(place.chars().rev());
+            project.write("s.ron", &format!(
+                r#"(name: "s", nodes: 2, stop: (at: "1s"), expect: ["always unique_ids"],
+                protocol: Maelstrom(workload: UniqueIds, program: "./node", args: ["{reversed}"], mode: {mode}),
+                workload: [(every: "100ms", at: "100ms", count: 2, node: [0, 1], do: Generate)])"#
+            ));
+            let (text, code) = run_combined(project.path(), &["run", "s.ron"]);
+            let is_refused = mode == "Supervised" && place.starts_with("..");
+            let has_cause = text.contains("outside its private copy");
+            assert_eq!(
+                (code, has_cause),
+                (Some(if is_refused { 5 } else { 0 }), is_refused),
+                "{place}, {change}: {text}"
+            );
+            let contents = fs::read_to_string(project.path().join(place));
+            assert_eq!(contents.ok().as_deref(), Some("original"), "{place}, {change}, {mode}");
+            assert!(project.path().join("wide/deep").exists());
+        }
+    }
+}
+
+in_both_tiers!(a_write_by_a_relative_path_is_private_or_refused, 6, 30);
+
 /// Each ID is a count from a file, which must be the node's own and survive its restarts.
 #[test]
 fn a_node_keeps_its_files_until_the_run_ends() {

@@ -18,7 +18,7 @@ use serde_json::value::RawValue;
 use supervisor::{Clocks, Options, START_OF_RUN, StepEnd};
 
 use crate::message::{Message, SERVICES, parse_client, parse_node};
-use crate::node_directory::{NodeDirectory, SharedTemplate};
+use crate::node_directory::{Needs, NodeDirectory, SharedTemplate};
 use crate::output::{OUTPUT_MAX, Output, STDERR, STDOUT, quote};
 use crate::process::{Mode, Process, require};
 
@@ -68,6 +68,16 @@ impl ProgramSettings {
             code_hash: None,
             interpreter: None,
             interpreter_limit: None,
+        }
+    }
+
+    fn needs(&self) -> Needs<'_> {
+        let values = self.env.0.iter().map(|(_, value)| value);
+        let words = [&self.program].into_iter().chain(&self.args).chain(values);
+        Needs {
+            source: &self.directory,
+            is_guarded: self.mode.effective() == Mode::Supervised,
+            named: words.flat_map(|word| word.split(['=', ':', ';', ' '])).collect(),
         }
     }
 
@@ -154,7 +164,7 @@ impl<M: StateMachine<Message = Message>> Program<M> {
             output_limit: OUTPUT_MAX,
         };
         let permit = require(settings.permit);
-        let directory = NodeDirectory::open(&settings.directory, &settings.template, cx.storage());
+        let directory = NodeDirectory::open(settings.needs(), &settings.template, cx.storage());
         let directory = directory.unwrap_or_else(|error| {
             let source = settings.directory.display();
             let message = format!("cannot copy `{source}` for node {}: {error}", me.0);
@@ -162,7 +172,7 @@ impl<M: StateMachine<Message = Message>> Program<M> {
         });
         let command = settings.command(&directory, seed);
         let process = Process::spawn(permit, settings.mode, command, options);
-        let process = process.unwrap_or_else(|error| {
+        let mut process = process.unwrap_or_else(|error| {
             let hint = match error.kind() {
                 std::io::ErrorKind::NotFound => {
                     "; check its path, and the interpreter in its `#!` line"
@@ -174,6 +184,7 @@ impl<M: StateMachine<Message = Message>> Program<M> {
                 String::new(),
             )
         });
+        process.set_guard(directory.clone());
         let has_disk = cx.storage().list().iter().any(|name| name == DISK);
         let (disk, records) = has_disk.then(|| Log::<String>::open(cx.storage(), DISK)).unzip();
         let mut program = Program {

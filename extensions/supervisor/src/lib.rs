@@ -13,6 +13,7 @@
 //! This is not a security sandbox. Without a machine, the program can use files and sockets like
 //! any other process.
 
+mod guard;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod linux;
 mod machine;
@@ -28,6 +29,7 @@ pub use linux::{Image, Machine, Supervisor, is_available};
 #[cfg(not(all(target_os = "linux", target_arch = "x86_64")))]
 pub use unsupported::{Image, Machine, Supervisor, is_available};
 
+pub use guard::{Access, WriteGuard};
 pub use machine::{Flow, FlowEvent, Loss, LostChange, MachineOptions};
 
 /// The wall clock at the start of a run, in nanoseconds since the Unix epoch: 2025-01-01 at

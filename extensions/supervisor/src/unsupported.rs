@@ -30,6 +30,10 @@ impl Supervisor {
         unsupported()
     }
 
+    pub fn set_guard(&mut self, _: std::sync::Arc<dyn crate::WriteGuard>) {
+        match self.0 {}
+    }
+
     /// Runs the program until it is idle.
     pub fn step(&mut self, _clocks: Clocks, _input: &[u8]) -> Step {
         match self.0 {}

@@ -6,7 +6,9 @@ use std::io::{self, Write};
 use std::path::{Component, Path, PathBuf};
 
 use hosted_rust::Storage;
+use supervisor::{Access, WriteGuard};
 
+use super::NodeDirectory;
 use super::layout::{children, unchanged_time};
 
 /// The start of the names of the copies in the storage.
@@ -46,11 +48,13 @@ pub(super) fn save(directory: &Path, storage: &Storage) -> io::Result<()> {
     Ok(())
 }
 
-/// Writes the stored files into `directory`.
-pub(super) fn restore(storage: &Storage, directory: &Path) -> io::Result<()> {
+/// Writes the stored files into a node's directory.
+pub(super) fn restore(storage: &Storage, node: &NodeDirectory) -> io::Result<()> {
+    let directory = node.path();
     for (name, path) in copies(storage) {
         let absolute = directory.join(&path);
         // A database can come from someone else, so no link may lead a write out of the directory.
+        _ = node.prepare(directory, &path, Access::Entry);
         let mut parents = absolute.ancestors().skip(1).take_while(|parent| *parent != directory);
         if parents.any(Path::is_symlink) {
             continue;

@@ -12,12 +12,12 @@ mod pipes;
 use std::io;
 use std::panic::resume_unwind;
 use std::process::Command;
-use std::sync::RwLock;
+use std::sync::{Arc, RwLock};
 use std::time::{Duration, Instant};
 
 use kernel::protocol_spec::{HostingError, Permit};
 use macros::Settings;
-use supervisor::{Clocks, Machine, Options, Step, StepEnd, Supervisor};
+use supervisor::{Clocks, Machine, Options, Step, StepEnd, Supervisor, WriteGuard};
 
 use pipes::PipedProcess;
 
@@ -92,6 +92,13 @@ impl Process {
 
     const fn new(kind: Kind, options: Options) -> Process {
         Process { kind, busy_timeout: options.step_timeout, busy: (0, Duration::ZERO) }
+    }
+
+    /// Makes `guard` decide on the program's changes to files, if the program is supervised.
+    pub fn set_guard(&mut self, guard: Arc<dyn WriteGuard>) {
+        if let Kind::Supervised(supervisor) = &mut self.kind {
+            supervisor.set_guard(guard);
+        }
     }
 
     pub const fn is_real_time(&self) -> bool {

@@ -5,6 +5,7 @@ use std::io;
 use libc::*;
 
 use super::contention::LOCK_COMMANDS;
+use super::guarded::WRITING_FLAGS;
 use super::thread::Thread;
 
 type Calls = &'static [(c_long, &'static str)];
@@ -39,6 +40,12 @@ const MACHINE: Calls = calls! {
 };
 /// The calls that change the permissions of a machine's file.
 pub const PERMISSIONS: Calls = calls! { SYS_chmod SYS_fchmod SYS_fchmodat SYS_fchmodat2 };
+/// The calls with which a program without a machine changes a file by its path, apart from `open`.
+const GUARDED: Calls = calls! {
+    SYS_creat SYS_openat2 SYS_truncate SYS_chmod SYS_fchmodat SYS_fchmodat2 SYS_utime SYS_utimes SYS_utimensat
+    SYS_mkdir SYS_mkdirat SYS_rmdir SYS_unlink SYS_unlinkat SYS_rename SYS_renameat SYS_renameat2
+    SYS_link SYS_linkat SYS_symlink SYS_symlinkat SYS_mknod SYS_mknodat SYS_chdir
+};
 /// The calls with which a program on a machine may poll for the work of another process. They stop
 /// only so that they count toward the time slice.
 pub const POLLED: Calls = calls! {
@@ -76,7 +83,7 @@ fn program(has_machine: bool) -> Vec<u64> {
         u64::from(code) | skip << 24 | u64::from(operand) << 32
     };
     // The offsets of the call number and of the second to fourth argument in `seccomp_data`.
-    let [load_number, load_command, load_protection, load_flags] =
+    let [load_number, load_second, load_third, load_fourth] =
         [0, 24, 32, 40].map(|offset| instruction(BPF_LD | BPF_W | BPF_ABS, offset, 0));
     let skip_unless = |call: c_long, count| instruction(BPF_JMP | BPF_JEQ, call as u32, count);
     let [allow, stop] =
@@ -84,7 +91,7 @@ fn program(has_machine: bool) -> Vec<u64> {
     let further = if has_machine {
         [MACHINE, PERMISSIONS, POLLED].concat()
     } else {
-        calls!(SYS_getpid).to_vec()
+        [calls!(SYS_getpid), GUARDED].concat()
     };
     let mut filter = vec![load_number];
     for (call, _) in [EMULATED, &further, UNSUPPORTED].concat() {
@@ -92,14 +99,19 @@ fn program(has_machine: bool) -> Vec<u64> {
     }
     if has_machine {
         let skip_unless_shared = instruction(BPF_JMP | BPF_JSET, MAP_SHARED as u32, 1);
-        filter.extend([skip_unless(SYS_mmap, 4), load_flags, skip_unless_shared, stop, allow]);
+        filter.extend([skip_unless(SYS_mmap, 4), load_fourth, skip_unless_shared, stop, allow]);
         let skip_unless_writable = instruction(BPF_JMP | BPF_JSET, PROT_WRITE as u32, 1);
-        filter.extend([skip_unless(SYS_mprotect, 4), load_protection]);
+        filter.extend([skip_unless(SYS_mprotect, 4), load_third]);
         filter.extend([skip_unless_writable, stop, allow]);
         let commands = LOCK_COMMANDS.as_flattened();
-        filter.extend([skip_unless(SYS_fcntl, 1 + 2 * commands.len() as u64), load_command]);
+        filter.extend([skip_unless(SYS_fcntl, 1 + 2 * commands.len() as u64), load_second]);
         for &command in commands {
             filter.extend([skip_unless(command.into(), 1), stop]);
+        }
+    } else {
+        let skip_unless_writing = instruction(BPF_JMP | BPF_JSET, WRITING_FLAGS as u32, 1);
+        for (call, load_flags) in [(SYS_open, load_second), (SYS_openat, load_third)] {
+            filter.extend([skip_unless(call, 4), load_flags, skip_unless_writing, stop, allow]);
         }
     }
     filter.push(allow);

@@ -7,6 +7,7 @@ mod cpuid;
 mod durations;
 mod filter;
 mod futex;
+mod guarded;
 mod io;
 mod machine;
 mod outcome;
@@ -30,6 +31,7 @@ use std::os::unix::fs::MetadataExt;
 use std::os::unix::process::{CommandExt, ExitStatusExt};
 use std::process::{Command, ExitStatus};
 use std::rc::Rc;
+use std::sync::Arc;
 use std::sync::LazyLock;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
@@ -37,7 +39,7 @@ use std::time::Duration;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::SeedableRng;
 
-use crate::{Clocks, Crash, Options, SYSTEM_CALLS, Step, StepEnd};
+use crate::{Clocks, Crash, Options, SYSTEM_CALLS, Step, StepEnd, WriteGuard};
 use affinity::{PinnedThread, pin_thread};
 pub use machine::{Image, Machine};
 use polling::PollingLoop;
@@ -79,6 +81,7 @@ pub fn is_available() -> bool {
 pub struct Supervisor {
     options: Options,
     machine: Option<Machine>,
+    guard: Option<Arc<dyn WriteGuard>>,
     /// The process group, which no process can leave.
     group: Tid,
     /// The first process.
@@ -164,6 +167,11 @@ impl Supervisor {
         Supervisor::start(command, options, None)
     }
 
+    /// Makes `guard` decide on the program's changes to the files of the host.
+    pub fn set_guard(&mut self, guard: Arc<dyn WriteGuard>) {
+        self.guard = Some(guard);
+    }
+
     fn start(
         mut command: Command,
         options: Options,
@@ -193,6 +201,7 @@ impl Supervisor {
             rejections: machine.as_ref().map(Machine::rejections).unwrap_or_default(),
             options,
             machine,
+            guard: None,
             group,
             leader,
             threads: VecDeque::new(),

@@ -94,13 +94,14 @@ impl Supervisor {
 
     /// Handles a call that only the disk must know of, and returns whether it is one. It has no
     /// effect on the schedule.
-    pub(super) fn observe(&self, thread: &Thread) -> bool {
+    pub(super) fn observe(&mut self, thread: &Thread) -> bool {
         match (&self.machine, thread.call().0) {
             (Some(machine), SYS_mprotect) => machine.allow_stores(thread, self.now),
             (Some(machine), number) if filter::contains(filter::PERMISSIONS, number) => {
                 machine.change_permissions(thread, self.now);
             }
-            _ => return false,
+            (Some(_), _) => return false,
+            (None, _) => return self.guard_call(thread),
         }
         true
     }
