@@ -161,7 +161,7 @@ impl Reader<'_> {
         {
             self.advance_to(end - line.len() + kind);
             event = Some(json!({
-                "process": process, "type": self.parse_value(0)?, "f": self.parse_value(0)?, "value": self.parse_value(0)?
+                "process": process, "type": self.parse_value(0)?, "f": self.parse_value(0)?, "value": self.parse_value(1)?
             }));
             if self.offset() > end {
                 return self.error(
@@ -199,52 +199,18 @@ impl Reader<'_> {
         self.skip_ignored(depth)?;
         match self.chars.peek().map(|(_, c)| *c) {
             None => self.error("unexpected end of input"),
-            Some('{') => {
-                let start = self.offset();
-                let items = self.parse_items('}', depth)?;
-                let key_length_max = (self.offset() - start).saturating_mul(KEY_GROWTH_MAX);
-                if items.len() % 2 != 0 {
-                    return self.error("this map has a key without a value");
-                }
-                let mut fields = Map::new();
-                for pair in items.chunks(2) {
-                    if let [key, value] = pair {
-                        let key = key.as_str().map_or_else(|| key.to_string(), str::to_owned);
-                        if key.len() > key_length_max {
-                            return self.error(
-                                "maps are nested too deeply as keys of other maps; use keywords or \
-                                 strings as keys",
-                            );
-                        }
-                        if fields.insert(key, value.clone()).is_some() {
-                            return self.error("this map has a duplicate key");
-                        }
-                    }
-                }
-                Ok(Value::Object(fields))
-            }
-            Some('[') => Ok(Value::Array(self.parse_items(']', depth)?)),
-            Some('(') => Ok(Value::Array(self.parse_items(')', depth)?)),
+            Some('{') => self.parse_map(None, depth),
+            Some('[') => Ok(Value::Array(self.parse_items(']', None, depth)?)),
+            Some('(') => Ok(Value::Array(self.parse_items(')', None, depth)?)),
             Some('"') => self.parse_string(),
             Some('\\') => {
                 // The first character of the name can be a delimiter, as in `\(`.
                 let start = [self.next(), self.next()];
                 Ok((String::from_iter(start.into_iter().flatten()) + &self.parse_word()).into())
             }
-            // `#` starts a set, a number such as `##Inf`, or a type tag. Tags are ignored.
             Some('#') => {
                 self.next();
-                if self.chars.peek().is_some_and(|(_, c)| *c == '{') {
-                    // Sort the elements, so that their order in the input does not affect
-                    // comparisons of sets.
-                    let mut elements = self.parse_items('}', depth)?;
-                    elements.sort_by_cached_key(Value::to_string);
-                    return Ok(Value::Array(elements));
-                }
-                match self.parse_word() {
-                    name if name.starts_with('#') => Ok(format!("#{name}").into()),
-                    _ => self.parse_value(depth + 1),
-                }
+                self.parse_dispatch(depth)
             }
             Some('}' | ']' | ')') => self.error("unmatched closing bracket"),
             Some(_) => {
@@ -265,7 +231,92 @@ impl Reader<'_> {
         }
     }
 
-    fn parse_items(&mut self, close: char, depth: u32) -> Result<Vec<Value>, HistoryError> {
+    /// Parses a map. `namespace` is that of `#:a{:x 1}`, which stands for `{:a/x 1}`.
+    fn parse_map(&mut self, namespace: Option<&str>, depth: u32) -> Result<Value, HistoryError> {
+        let start = self.offset();
+        let items = self.parse_items('}', namespace, depth)?;
+        let key_length_max = (self.offset() - start).saturating_mul(KEY_GROWTH_MAX);
+        if items.len() % 2 != 0 {
+            return self.error("this map has a key without a value");
+        }
+        let mut fields = Map::new();
+        for pair in items.chunks(2) {
+            if let [key, value] = pair {
+                let key = key.as_str().map_or_else(|| key.to_string(), str::to_owned);
+                if key.len() > key_length_max {
+                    return self.error(
+                        "maps are nested too deeply as keys of other maps; use keywords or \
+                                 strings as keys",
+                    );
+                }
+                if fields.insert(key, value.clone()).is_some() {
+                    return self.error("this map has a duplicate key");
+                }
+            }
+        }
+        Ok(Value::Object(fields))
+    }
+
+    /// Parses what follows a `#`: a set, a regular expression, a number such as `##Inf`, a map with a
+    /// namespace, or a value with a tag.
+    fn parse_dispatch(&mut self, depth: u32) -> Result<Value, HistoryError> {
+        match self.chars.peek().map(|(_, next)| *next) {
+            Some('{') => {
+                // Sort the elements, so that their order in the input does not affect comparisons
+                // of sets.
+                let mut elements = self.parse_items('}', None, depth)?;
+                elements.sort_by_cached_key(Value::to_string);
+                return Ok(Value::Array(elements));
+            }
+            Some('"') => return self.parse_regular_expression(),
+            _ => (),
+        }
+        let name = self.parse_word();
+        if name.starts_with('#') {
+            return Ok(format!("#{name}").into());
+        }
+        self.skip_ignored(depth)?;
+        let is_map = self.chars.peek().is_some_and(|(_, next)| *next == '{');
+        match name.strip_prefix(':') {
+            Some(namespace) if is_map && namespace.starts_with(|first| first != ':') => {
+                self.parse_map(Some(namespace), depth)
+            }
+            Some(_) => self.error("expected a namespace and a map, as in `#:a{:x 1}`"),
+            // Records of different types differ. The type of an event itself does not matter.
+            None if is_map && depth > 0 => {
+                Ok(json!({ format!("#{name}"): self.parse_value(depth + 1)? }))
+            }
+            None if is_map => self.parse_map(None, depth),
+            None => self.parse_value(depth + 1),
+        }
+    }
+
+    /// Returns the text of a regular expression, whose escapes are not those of a string.
+    fn parse_regular_expression(&mut self) -> Result<Value, HistoryError> {
+        let begin = self.line;
+        let start = self.offset();
+        self.next();
+        while let Some(next) = self.next() {
+            match next {
+                '"' => {
+                    let end = self.offset();
+                    return Ok(format!("#{}", &self.text[start..end]).into());
+                }
+                '\\' => _ = self.next(),
+                _ => (),
+            }
+        }
+        self.line = begin;
+        self.error("this quote is never closed")
+    }
+
+    /// Parses the items up to `close`. With a `namespace`, they are the keys and values of a map.
+    fn parse_items(
+        &mut self,
+        close: char,
+        namespace: Option<&str>,
+        depth: u32,
+    ) -> Result<Vec<Value>, HistoryError> {
         let begin = self.line;
         self.next();
         let mut items = Vec::new();
@@ -274,7 +325,18 @@ impl Reader<'_> {
                 self.next();
                 return Ok(items);
             }
-            items.push(self.parse_value(depth + 1)?);
+            let is_name = self.chars.peek().is_some_and(|(_, first)| !"\"#\\".contains(*first));
+            let item = self.parse_value(depth + 1)?;
+            items.push(match (namespace, &item) {
+                (Some(namespace), Value::String(name)) if is_name && items.len() % 2 == 0 => {
+                    match name.split_once('/') {
+                        None => format!("{namespace}/{name}").into(),
+                        Some(("_", plain)) => plain.into(),
+                        Some(_) => item,
+                    }
+                }
+                _ => item,
+            });
         }
         self.line = begin;
         self.error("this bracket is never closed")

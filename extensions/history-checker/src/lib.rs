@@ -120,7 +120,7 @@ pub struct Counterexample {
 /// # Errors
 /// Returns an error for the first malformed or ambiguous event.
 pub fn check(text: &str, options: &Options) -> Result<HistoryReport, HistoryError> {
-    let mut calls = operations::group_by_key(&edn::parse_events(text)?, options)?;
+    let mut calls = operations::group_by_key(edn::parse_events(text)?, options)?;
     let is_ok = |call: &&Call| matches!(call.completion, Some((_, _, CompletionType::Ok, _)));
     let mut report = HistoryReport {
         operations: calls.values().map(Vec::len).sum(),
@@ -242,6 +242,27 @@ fn unwritten_value(calls: &[Call], culprit: &Call) -> Option<String> {
     (!calls.iter().any(rules_out)).then_some(observed)
 }
 
+/// Returns whether `culprit` has observed the value that `function` writes.
+fn would_explain(function: &Function, culprit: &Call) -> bool {
+    let Some((.., returned)) = &culprit.completion else { return false };
+    let observed = match &culprit.function {
+        Function::Read | Function::Dequeue => models::canonical_string(returned),
+        Function::CompareAndSet(old, _) => old.clone(),
+        _ => return false,
+    };
+    match function {
+        Function::Write(value) | Function::CompareAndSet(_, value) | Function::Enqueue(value) => {
+            *value == observed
+        }
+        Function::Append(value) => observed.contains(value),
+        Function::Add(value) => {
+            let mut elements = returned.as_array().into_iter().flatten();
+            elements.any(|element| models::canonical_string(element) == *value)
+        }
+        _ => false,
+    }
+}
+
 /// Maximum number of related operations in a counterexample.
 const CONTEXT_MAX: usize = 12;
 
@@ -261,7 +282,9 @@ fn counterexample<S: SequentialSpec>(
             (Response::Returned(_, reply), Some((_, line, ..))) => {
                 (reply.to_string(), line.to_string())
             }
-            (Response::NotExecuted, Some((_, line, ..))) => ("failed".to_owned(), line.to_string()),
+            (Response::NotExecuted, Some((_, line, ..))) => {
+                ("failed; if it timed out, record it as `info`".to_owned(), line.to_string())
+            }
             _ => ("outcome unknown".to_owned(), "..".to_owned()),
         };
         let invocation_line = call.invocation.1;
@@ -285,6 +308,12 @@ fn counterexample<S: SequentialSpec>(
     let mut context: Vec<usize> = (0..history.len()).filter(is_relevant).collect();
     context.sort_by_key(|index| end(&history[*index]));
     let mut context = context.split_off(context.len().saturating_sub(CONTEXT_MAX));
+    let is_failed_cause = |index: &usize| {
+        history[*index].response == Response::NotExecuted
+            && history[*index].invoked_at < end(violating)
+            && would_explain(&calls[*index].function, &calls[violation.index])
+    };
+    context.extend((0..history.len()).rfind(is_failed_cause));
     context.push(violation.index);
     let allowed_replies: Vec<String> =
         violation.legal_replies.iter().take(4).map(ToString::to_string).collect();

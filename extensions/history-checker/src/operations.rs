@@ -90,13 +90,32 @@ pub(super) fn ranked_events(
     Ok((events, ranks))
 }
 
+/// Rewrites each `cas` of the form `[key old new]` as `[key [old new]]`. Returns whether there was one.
+fn nest_flat_cas(events: &mut [(usize, Value)]) -> bool {
+    let mut has_flat_cas = false;
+    for (_, fields) in events {
+        if fields["f"] == "cas"
+            && fields["key"].is_null()
+            && let Some(Value::Array(items)) = fields.get_mut("value")
+            && items.len() == 3
+        {
+            let change = items.split_off(1);
+            items.push(change.into());
+            has_flat_cas = true;
+        }
+    }
+    has_flat_cas
+}
+
 /// Returns the operations on each key, in order of invocation.
 pub(super) fn group_by_key(
-    events: &[(usize, Value)],
+    mut events: Vec<(usize, Value)>,
     options: &Options,
 ) -> Result<BTreeMap<String, Vec<Call>>, HistoryError> {
-    let (events, ranks) = ranked_events(events)?;
-    let pairs = options.pairs.map_or_else(|| infer_pairs(&events), Ok)?;
+    let has_keys = options.pairs != Some(PairMeaning::Value) && nest_flat_cas(&mut events);
+    let (events, ranks) = ranked_events(&events)?;
+    let known = options.pairs.or(has_keys.then_some(PairMeaning::KeyValue));
+    let pairs = known.map_or_else(|| infer_pairs(&events), Ok)?;
     let mut calls_by_key: BTreeMap<String, Vec<Call>> = BTreeMap::new();
     let mut pending: BTreeMap<&str, (&Event<'_>, String, usize)> = BTreeMap::new();
     let mut spellings = Spellings::default();
