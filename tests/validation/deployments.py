@@ -7,6 +7,7 @@ Each host is a network namespace behind one router. Exits with status 1 if a tri
   faults   Compares the verdicts under outages, SIGSTOP, a late start and a kill of all nodes with those of a simulation
   loss     Checks that random loss on five hosts never lets a late delivery pass
   mtu      Checks that datagrams which are too long are reported, and excuse nothing
+  hosts    Unplugs most hosts of a subnet, and checks that the others meet their deadlines; also starts hosts by their names
   syncs    Counts the syncs of an RPC server for 100 waiting calls
   commits  Kills an RPC server and a node of a logged multicast at each stage of a commit
   kills    Kills Raft nodes 200 times under load, and checks from their output that no committed command is lost
@@ -52,6 +53,17 @@ PROTOCOLS = {
     "raft": (RAFT.format(until=7), "pass"),
     "planted bug": ('protocol: Python("late.py"), links: Reliable,' + MULTICASTS.format(every="200ms", until=7), "fail"),
 }
+# A namespace cannot lower `net.core.wmem_max` to its usual value, so this library limits the requests instead.
+BUFFER_LIMIT = """
+#define _GNU_SOURCE
+#include <dlfcn.h>
+#include <sys/socket.h>
+int setsockopt(int socket, int level, int name, const void *value, socklen_t length) {
+    static const int usual = 212992;
+    __typeof__(setsockopt) *next = dlsym(RTLD_NEXT, "setsockopt");
+    return next(socket, level, name, level == SOL_SOCKET && name == SO_SNDBUF ? &usual : value, length);
+}
+"""
 LATE_NODE = '''
 from stormglass import Multicast
 
@@ -127,7 +139,7 @@ def new_namespace():
 class Cluster:
     """Hosts behind a router, and a directory with a scenario and keys."""
 
-    def __init__(self, directory, mtu, nodes):
+    def __init__(self, directory, mtu, nodes, is_subnet):
         self.directory = Path(directory)
         self.processes = {}
         self.time_zero = None
@@ -135,10 +147,15 @@ class Cluster:
         self.hosts = [new_namespace() for _ in range(nodes)]
         enter(self.router, "echo 1 >/proc/sys/net/ipv4/ip_forward; nft add table ip t")
         self.firewall("add chain ip t forward '{ type filter hook forward priority 0; }'")
+        if is_subnet:
+            enter(self.router, "ip link add bridge0 up type bridge")
         for node, host in enumerate(self.hosts):
             peer = f"peer name eth mtu {mtu} netns /proc/{os.getpid()}/fd/{host}"
             enter(self.router, f"ip link add r{node} mtu {mtu} up type veth {peer}; ip addr add 10.0.{node}.1/24 dev r{node}")
             enter(host, f"ip addr add 10.0.{node}.2/24 dev eth; ip link set eth up; ip route add default via 10.0.{node}.1")
+            if is_subnet:
+                enter(self.router, f"ip link set r{node} master bridge0")
+                enter(host, "ip route add 10.0.0.0/16 dev eth; ip link set lo up")
         self.run("udp", "keygen", "keys", "-n", str(nodes))
         peers = self.directory / "keys/peers.ron"
         peers.write_text(re.sub(r"127\.0\.0\.1:4100(\d)", r"10.0.\1.2:7000", peers.read_text()))
@@ -146,10 +163,10 @@ class Cluster:
     def firewall(self, command):
         enter(self.router, f"nft {command}")
 
-    def start(self, node, *options):
+    def start(self, node, *options, launcher=()):
         enter(self.hosts[node])
         keys = ["--peers", "keys/peers.ron", "--key", f"keys/node-{node}.key"]
-        command = [STORMGLASS, "udp", "node", "scenario.ron", "--real-network", "--json", "--id", str(node), *keys, *options]
+        command = [*launcher, STORMGLASS, "udp", "node", "scenario.ron", "--real-network", "--json", "--id", str(node), *keys, *options]
         with open(self.directory / f"{node}.out", "a") as out, open(self.directory / f"{node}.log", "a") as log:
             self.processes[node] = subprocess.Popen(command, cwd=self.directory, stdin=subprocess.DEVNULL, stdout=out, stderr=log)
 
@@ -193,13 +210,13 @@ class Cluster:
 
 
 @contextmanager
-def deploy(fields, seconds, mtu=1500, nodes=len(NODES)):
+def deploy(fields, seconds, mtu=1500, nodes=len(NODES), is_subnet=False):
     with tempfile.TemporaryDirectory() as directory:
         scenario = f'Scenario(name: "deployed", nodes: {nodes}, {fields}, stop: (at: {seconds}s))'
         Path(directory, "scenario.ron").write_text(scenario)
         Path(directory, "late.py").write_text(LATE_NODE)
         Path(directory, "logged.py").write_text(LOGGED_NODE)
-        cluster = Cluster(directory, mtu, nodes)
+        cluster = Cluster(directory, mtu, nodes, is_subnet)
         try:
             yield cluster
         finally:
@@ -319,6 +336,50 @@ def loss():
     return all([trial.result() for trial in trials])
 
 
+def check_unplugged(nodes: int, survivors: int) -> bool:
+    """Datagrams that wait for ARP must not delay those for the other hosts."""
+    fields = """protocol: BestEffortMulticast, expect: ["eventually validity within 500ms"],
+        workload: [(at: 2s, every: 10ms, until: 9s, node: 0, do: Multicast("x"))]"""
+    with deploy(fields, seconds=12, nodes=nodes, is_subnet=True) as cluster:
+        (cluster.directory / "limit.c").write_text(BUFFER_LIMIT)
+        subprocess.run(["cc", "-shared", "-fPIC", "-o", "limit.so", "limit.c"], cwd=cluster.directory, check=True)
+        for node in range(nodes):
+            cluster.start(node, "--fresh", launcher=["env", f"LD_PRELOAD={cluster.directory}/limit.so"])
+        cluster.wait_for_start()
+        cluster.wait_until(0.7)
+        unplugged = range(survivors, nodes)
+        cluster.kill(unplugged)
+        for node in unplugged:
+            del cluster.processes[node]
+            enter(cluster.router, f"ip link set r{node} down")
+        for node in range(survivors):
+            enter(cluster.hosts[node], "ip neigh flush dev eth")
+        report = cluster.collect()
+    print(f"| {survivors} of {nodes} hosts | {report['verdict']} |", flush=True)
+    return report["verdict"] == "pass" and not has_note(report, "outage")
+
+
+def check_own_names() -> bool:
+    """Debian resolves the name of each host to 127.0.1.1 on that host."""
+    fields = """protocol: BestEffortMulticast, expect: ["eventually validity within 1s"],
+        workload: [(at: 10ms, node: All, do: Multicast("x"))]"""
+    with deploy(fields, seconds=2, is_subnet=True) as cluster:
+        peers = cluster.directory / "keys/peers.ron"
+        peers.write_text(re.sub(r"10\.0\.(\d)\.2", r"host\1", peers.read_text()))
+        for node in NODES:
+            lines = [f"{'127.0.1.1' if other == node else f'10.0.{other}.2'} host{other}\n" for other in NODES]
+            (cluster.directory / f"hosts{node}").write_text("".join(lines))
+            script = f'mount --bind hosts{node} /etc/hosts && exec timeout 30 "$@"'
+            cluster.start(node, "--fresh", launcher=["unshare", "--mount", "sh", "-c", script, "sh"])
+        report = cluster.collect()
+    print(f"| own names on loopback | {report['verdict']} |", flush=True)
+    return report["verdict"] == "pass"
+
+
+def hosts() -> bool:
+    return all([check_unplugged(5, 2), check_unplugged(9, 3), check_own_names()])
+
+
 def syncs():
     fields = """protocol: RetryRpc(timeout: 60s), expect: ["eventually every_call_answered within 5s"],
         workload: [(at: 1s, every: 1ms, count: 100, node: 1, do: Call(Add(1)))]"""
@@ -430,7 +491,7 @@ def soak(seconds=1800):
 
 
 if __name__ == "__main__":
-    trials = {it.__name__: it for it in (faults, loss, mtu, syncs, commits, kills, soak)}
+    trials = {it.__name__: it for it in (faults, loss, mtu, hosts, syncs, commits, kills, soak)}
     names = sys.argv[2:] or [name for name in trials if name != "soak"]
     if not set(names) <= set(trials):
         sys.exit(__doc__)

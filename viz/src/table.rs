@@ -57,7 +57,7 @@ impl Table {
         let mut writer = csv::Writer::from_writer(Vec::new());
         for row in std::iter::once(&self.header).chain(&self.rows) {
             writer
-                .write_record(row)
+                .write_record(row.iter().map(|cell| kernel::text::to_cell(cell).into_owned()))
                 .expect("rows have equal length, and writing to a Vec cannot fail");
         }
         let bytes = writer.into_inner().expect("writing to a Vec cannot fail");

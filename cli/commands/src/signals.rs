@@ -1,4 +1,4 @@
-//! Signal handling. Ctrl-C, SIGTERM and SIGHUP all request a stop.
+//! Signal handling. Ctrl-C, Ctrl-Break, SIGTERM and SIGHUP all request a stop.
 //!
 //! Work that can report its results so far holds an [`OrderlyStop`], and only another Ctrl-C aborts
 //! it. At any other time, the process removes its unfinished files and exits. Every command installs
@@ -75,12 +75,13 @@ pub fn install_handlers() {
     if thread::Builder::new().spawn(move || watch(&watched)).is_err() {
         return;
     }
-    #[cfg_attr(not(unix), expect(unused_mut, reason = "only Unix has a further signal"))]
     let mut handlers = vec![(SIGINT, &ctrl_c), (SIGTERM, &*TERMINATED)];
     #[cfg(unix)]
     if !udp::platform::ignores_hangup() {
         handlers.push((signal_hook::consts::SIGHUP, &*TERMINATED));
     }
+    #[cfg(windows)]
+    handlers.push((signal_hook::consts::SIGBREAK, &*TERMINATED));
     for (signal, kind) in handlers {
         // If registration fails, the signal keeps its default behavior.
         let _ = flag::register(signal, Arc::clone(kind))

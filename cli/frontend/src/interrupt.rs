@@ -4,10 +4,10 @@ use std::ops::ControlFlow;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, LazyLock};
 
+pub use kernel::interrupt::REQUESTED;
+
 use crate::exit::Exit;
 
-/// Whether a signal has asked the command to stop and report its results so far.
-pub static REQUESTED: LazyLock<Arc<AtomicBool>> = LazyLock::new(Arc::default);
 /// Whether one of those signals was not Ctrl-C.
 pub static TERMINATED: LazyLock<Arc<AtomicBool>> = LazyLock::new(Arc::default);
 

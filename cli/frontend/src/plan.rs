@@ -216,7 +216,7 @@ pub fn read_runs(
             let variant_source =
                 variant.as_ref().map(|name| sources.add("--variant", name.as_str()));
             let overrides = Overrides { variant: variant_source, ..overrides.clone() };
-            let ReadResult { scenario, variants, mut diagnostics, unloaded_files } =
+            let ReadResult { scenario, variants, mut diagnostics, unloaded_files, .. } =
                 read(sources, file, &overrides, registry.entries());
             if !unloaded_files.is_empty() {
                 diagnostics.clear();

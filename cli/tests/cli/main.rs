@@ -33,5 +33,6 @@ mod stored;
 mod sweep;
 mod sweep_charts;
 mod tools;
+mod typed_values;
 mod udp;
 mod verdicts;

@@ -18,6 +18,7 @@ mod program;
 mod property;
 mod protocol_spec;
 mod settings;
+mod stack_dump;
 mod step;
 mod value;
 mod watchdog;

@@ -13,6 +13,7 @@ use kernel::protocol_spec::Permit;
 use crate::channel::{Channel, Failure, Limits};
 use crate::host::decode_reply;
 use crate::marshal::{Reader, Writer};
+use crate::stack_dump;
 use crate::watchdog::Watchdog;
 
 macro_rules! modules {
@@ -58,6 +59,19 @@ const BOOTSTRAP: &str = "import sys;sys.path[:]=filter(None,sys.path);import os;
 const IMPORTER: &str = include_str!("../stormglass/_bootstrap.py");
 
 const QUESTION: u32 = 1 << 31;
+/// The header of the empty frame with which an interpreter confirms that it counts lines.
+const COUNTING: u32 = u32::MAX;
+/// The first bytes that `faulthandler` writes. No frame is as long as this header would state.
+const STACK_DUMP: u32 = u32::from_le_bytes(*b"Stac");
+
+/// What an interpreter sends.
+enum Frame {
+    Reply(Vec<u8>),
+    Question(Vec<u8>),
+    Counting,
+    /// The stack of a handler that is stuck in C.
+    Stack(Failure),
+}
 
 /// A running interpreter. Dropping it ends the process.
 pub struct Pipes {
@@ -70,6 +84,8 @@ struct Streams {
     input: ChildStdin,
     output: BufReader<ChildStdout>,
     frame: Vec<u8>,
+    /// The working directory of the interpreter.
+    directory: PathBuf,
 }
 
 impl Pipes {
@@ -90,8 +106,13 @@ impl Pipes {
         let mut child = command.spawn().map_err(describe)?;
         let (input, output) =
             child.stdin.take().zip(child.stdout.take()).expect("the streams should be piped");
-        let mut streams =
-            Streams { child, input, output: BufReader::new(output), frame: Vec::new() };
+        let mut streams = Streams {
+            child,
+            input,
+            output: BufReader::new(output),
+            frame: Vec::new(),
+            directory: dunce::canonicalize(directory).unwrap_or_default(),
+        };
         let mut modules = Writer::default();
         modules.tuple(MODULES.len());
         for (name, source) in MODULES {
@@ -99,7 +120,9 @@ impl Pipes {
         }
         streams.send(IMPORTER.as_bytes());
         streams.send(&modules.0);
-        let (_, greeting) = streams.receive().map_err(|_| streams.describe_exit())?;
+        let Ok(Frame::Reply(greeting)) = streams.receive() else {
+            return Err(streams.describe_exit());
+        };
         let watchdog = Watchdog::start(streams.child.id(), Reader(&greeting).integer()?)
             .map_err(|error| Failure::fatal(format!("cannot watch the interpreter: {error}")))?;
         Ok(Pipes { watchdog, streams })
@@ -118,8 +141,17 @@ impl Channel for Pipes {
         streams.send(request);
         let reply = loop {
             match streams.receive() {
-                Ok((true, question)) => streams.send(&watchdog.while_paused(|| answer(&question))),
-                other => break other.map(|(_, reply)| reply),
+                Ok(Frame::Question(question)) => {
+                    streams.send(&watchdog.while_paused(|| answer(&question)))
+                }
+                Ok(Frame::Counting) => watchdog.confirm_counting(),
+                Ok(Frame::Reply(reply)) => break Ok(reply),
+                Ok(Frame::Stack(stack)) => {
+                    let _ = streams.child.kill();
+                    let reason = watchdog.end_request().unwrap_or_default();
+                    return Err(Failure { message: reason + &stack.message, ..stack });
+                }
+                Err(error) => break Err(error),
             }
         };
         match (watchdog.end_request(), reply) {
@@ -153,14 +185,19 @@ impl Streams {
         let _ = self.input.write_all(&self.frame);
     }
 
-    /// Returns whether the next frame is a question, and its contents.
-    fn receive(&mut self) -> io::Result<(bool, Vec<u8>)> {
+    fn receive(&mut self) -> io::Result<Frame> {
         let mut header = [0; 4];
         self.output.read_exact(&mut header)?;
-        let header = u32::from_le_bytes(header);
+        let header = match u32::from_le_bytes(header) {
+            COUNTING => return Ok(Frame::Counting),
+            STACK_DUMP => {
+                return Ok(Frame::Stack(stack_dump::read(&mut self.output, &self.directory)));
+            }
+            header => header,
+        };
         let mut bytes = vec![0; (header & !QUESTION) as usize];
         self.output.read_exact(&mut bytes)?;
-        Ok((header & QUESTION != 0, bytes))
+        Ok(if header & QUESTION == 0 { Frame::Reply(bytes) } else { Frame::Question(bytes) })
     }
 
     fn describe_exit(&mut self) -> Failure {
@@ -182,12 +219,39 @@ pub fn find_executable() -> Option<PathBuf> {
     if let Some(named) = std::env::var_os("STORMGLASS_PYTHON") {
         return which::which(named).ok();
     }
-    // On Windows, `python3` is usually a stub that opens the app store.
     let names = if cfg!(windows) { ["python", "py"] } else { ["python3", "python"] };
     let scripts = std::env::current_exe().ok().and_then(|it| Some(it.parent()?.to_owned()));
     let environment =
         scripts.filter(|it| it.with_file_name("pyvenv.cfg").exists()).map(OsString::from);
     let in_environment =
         names.iter().find_map(|name| which::which_in(name, environment.as_ref(), ".").ok());
-    in_environment.or_else(|| names.iter().find_map(|name| which::which(name).ok()))
+    let on_path = || names.iter().filter_map(|name| which::which_all(name).ok()).flatten();
+    in_environment.or_else(|| first_installed(on_path()))
+}
+
+/// Returns the first interpreter that is no alias of the Microsoft Store, or else the first alias. An
+/// alias exists even without Python, and then only opens the Store.
+fn first_installed(candidates: impl Iterator<Item = PathBuf>) -> Option<PathBuf> {
+    let is_alias =
+        |path: &PathBuf| path.parent().is_some_and(|parent| parent.ends_with("WindowsApps"));
+    // The Store's launcher, `py`, has an alias only if it is installed.
+    candidates.min_by_key(|path| {
+        (is_alias(path), is_alias(path) && path.file_stem() != Some("py".as_ref()))
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_alias_of_the_store_hides_no_interpreter() {
+        let first = |paths: &[&str]| first_installed(paths.iter().map(PathBuf::from)).unwrap();
+        let stub = "Microsoft/WindowsApps/python.exe";
+        for other in ["Python313/python.exe", "Windows/py.exe", "Microsoft/WindowsApps/py.exe"] {
+            assert_eq!(first(&[stub, other]), Path::new(other));
+        }
+        assert_eq!(first(&[stub]), Path::new(stub));
+        assert_eq!(first(&["a/python.exe", "b/py.exe"]), Path::new("a/python.exe"));
+    }
 }

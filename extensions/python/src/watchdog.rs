@@ -1,8 +1,10 @@
 //! Enforces the [`Limits`] of an interpreter from outside, so that they also hold for code in C.
 //!
 //! Beyond a limit, SIGUSR2 makes the interpreter count the lines of its handler (`_loops.py`). If
-//! that decides nothing in time, SIGUSR1 asks for its stack, and then it is killed.
+//! that decides nothing in time, SIGUSR1 asks for its stack, and then it is killed. Code in C delays
+//! both, so SIGURG finally makes `faulthandler` write the stack.
 
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
 
@@ -14,10 +16,16 @@ use crate::channel::Limits;
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// The CPU time for which an interpreter may count lines.
 const COUNTING_TIME: Duration = Duration::from_secs(10);
+/// The CPU time in which it must start to do so.
+const REACTION_TIME: Duration = Duration::from_millis(300);
+/// The number of polls for which a request may continue after the command has been told to stop.
+const STOPPING_POLLS: u32 = 25;
 /// The time without any use of the CPU after which an interpreter can count as blocked.
 const BLOCKED_TIME_MIN: Duration = Duration::from_secs(5);
 /// The number of polls for which an interrupted interpreter may still report its stack.
 const GRACE_POLLS: u32 = 50;
+/// The number of those polls after which `faulthandler` reports it instead.
+const DUMP_POLLS: u32 = 15;
 
 /// A thread that measures one process while it handles a request. It ends with this value.
 pub struct Watchdog(Arc<Mutex<State>>);
@@ -43,6 +51,10 @@ struct Request {
     has_been_polled: bool,
     /// The number of polls since the process last used the CPU.
     idle_polls: u32,
+    /// The number of polls since the command was told to stop.
+    stopping_polls: u32,
+    /// Whether the interpreter has confirmed that it counts lines.
+    is_counting: bool,
     stage: Stage,
 }
 
@@ -52,7 +64,7 @@ enum Stage {
     #[default]
     Running,
     Counting {
-        until: Duration,
+        since: Duration,
     },
     Interrupted {
         polls: u32,
@@ -97,6 +109,11 @@ impl Watchdog {
         let result = work();
         pause(false);
         result
+    }
+
+    /// Records that the process has started to count lines.
+    pub fn confirm_counting(&self) {
+        lock(&self.0).request.iter_mut().for_each(|request| request.is_counting = true);
     }
 
     /// Returns the limit that the process has exceeded, if any.
@@ -159,21 +176,30 @@ impl State {
             return None;
         }
         let timeout = request.check_time(cpu_time, limits.busy_timeout);
-        self.violation = self.violation.take().or(timeout);
+        request.stopping_polls += u32::from(kernel::interrupt::REQUESTED.load(Ordering::Relaxed));
+        let is_stopping = request.stopping_polls > STOPPING_POLLS;
+        let stop = is_stopping.then(|| "the command was stopped while Python was busy".to_owned());
+        self.violation = self.violation.take().or(timeout).or(stop);
         self.violation.as_ref()?;
         let process = self.system.process(self.pid)?;
-        let can_count = request.idle_time() <= BLOCKED_TIME_MIN && growth / 2 <= limits.memory;
+        let can_count =
+            request.idle_time() <= BLOCKED_TIME_MIN && growth / 2 <= limits.memory && !is_stopping;
+        let counting_time = if request.is_counting { COUNTING_TIME } else { REACTION_TIME };
         request.stage = match request.stage {
             Stage::Running if can_count && process.kill_with(Signal::User2).is_some() => {
-                Stage::Counting { until: cpu_time + COUNTING_TIME }
+                Stage::Counting { since: cpu_time }
             }
-            Stage::Counting { until } if can_count && cpu_time < until => Stage::Counting { until },
+            Stage::Counting { since } if can_count && cpu_time < since + counting_time => {
+                Stage::Counting { since }
+            }
             Stage::Running | Stage::Counting { .. } => {
                 process.kill_with(Signal::User1);
                 Stage::Interrupted { polls: 1 }
             }
             Stage::Interrupted { polls } => {
-                if polls == GRACE_POLLS {
+                if polls == DUMP_POLLS {
+                    process.kill_with(Signal::Urgent);
+                } else if polls == GRACE_POLLS {
                     process.kill();
                 }
                 Stage::Interrupted { polls: polls + 1 }

@@ -5,6 +5,7 @@ The package is imported from the sources that the simulator sends, so that both 
 
 from __future__ import annotations
 
+import faulthandler
 import importlib
 import marshal
 import os
@@ -15,6 +16,7 @@ from types import FrameType, ModuleType
 from typing import IO
 
 QUESTION = 1 << 31
+COUNTING = (1 << 32) - 1
 
 
 class Importer:
@@ -37,7 +39,8 @@ class Importer:
 
 def serve(requests: IO[bytes]) -> None:
     """Takes over the standard streams, and answers requests until the simulator ends."""
-    read, write = requests.read, os.fdopen(os.dup(1), "wb", buffering=0).write
+    replies = os.fdopen(os.dup(1), "wb", buffering=0)
+    read, write = requests.read, replies.write
     os.dup2(os.open(os.devnull, os.O_RDONLY), 0)
     os.dup2(2, 1)
 
@@ -63,6 +66,8 @@ def serve(requests: IO[bytes]) -> None:
     def count_lines(number: int, frame: FrameType | None) -> None:
         if not host.count_lines(frame):
             report_stack(number, frame)
+        if host.counter is not None:
+            send(b"", COUNTING)
 
     def end_if_orphaned(*_: object) -> None:
         if os.getppid() != parent:
@@ -78,6 +83,7 @@ def serve(requests: IO[bytes]) -> None:
         signal.signal(signal.SIGHUP, signal.SIG_IGN)
         signal.signal(signal.SIGUSR1, report_stack)
         signal.signal(signal.SIGUSR2, count_lines)
+        faulthandler.register(signal.SIGURG, replies, all_threads=False)
         # An endless loop never reads the pipe, so it would outlive a simulator that is killed.
         signal.signal(signal.SIGPROF, end_if_orphaned)
         signal.setitimer(signal.ITIMER_PROF, 1, 1)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ast
+import contextlib
 import dataclasses
 import functools
 import hashlib
@@ -162,7 +163,7 @@ def _split_class(text: str) -> tuple[str, str]:
 def _import(path: str) -> ModuleType:
     location = os.path.abspath(path)
     if not path.endswith(".py") or not os.path.isfile(location):
-        raise LoadError(f"there is no Python file {path} in {os.getcwd()}")
+        raise LoadError(f"there is no Python file {path} in {os.getcwd()}; `protocol.directory` sets its place")
     for module in user_modules():
         if module.__file__ == location:
             return module
@@ -174,7 +175,21 @@ def _import(path: str) -> ModuleType:
     module = sys.modules[name] = importlib.util.module_from_spec(spec)
     # A cached copy would be used if the file changed twice in one second and kept its size.
     exec(compile(_read(module), location, "exec", dont_inherit=True), vars(module))
+    _complete_lazy_imports()
     return module
+
+
+def _complete_lazy_imports() -> None:
+    """Performs the `lazy import`s of the user's modules, so that no handler has to."""
+    lazy_import = getattr(types, "LazyImportType", None)
+    visited: set[str] = set()
+    while lazy_import and (modules := [module for module in user_modules() if module.__name__ not in visited]):
+        for module in modules:
+            visited.add(module.__name__)
+            for name in [name for name, value in vars(module).items() if type(value) is lazy_import]:
+                # An optional dependency need not be installed.
+                with contextlib.suppress(ImportError):
+                    getattr(module, name)
 
 
 def _read(module: ModuleType) -> bytes:
@@ -513,13 +528,14 @@ def _convert(hint: Any, value: Any) -> Any:
             value = dict(zip(names, value))
         return hint(**_convert_fields(_type_hints(hint), value)) if isinstance(value, dict) else value
     origin, options = typing.get_origin(hint), [it for it in typing.get_args(hint) if it is not type(None)]
-    origin = hint if hint in (set, frozenset, tuple) else _CONCRETE_TYPES.get(origin, origin)
+    origin = hint if hint in (set, frozenset, tuple, *_values.DICTIONARIES) else _CONCRETE_TYPES.get(origin, origin)
     if origin in (list, set, frozenset, tuple) and isinstance(value, list):
         is_fixed = origin is tuple and ... not in options and len(options) == len(value)
         return origin(map(_convert, options if is_fixed else (options or [None])[:1] * len(value), value))
-    if origin is dict and options and isinstance(value, dict):
-        keys = [int(it) if options[0] is int else _convert(options[0], it) for it in value]
-        return {key: _convert(options[-1], it) for key, it in zip(keys, value.values())}
+    if origin in _values.DICTIONARIES and isinstance(value, dict):
+        key_hint, value_hint = (options[0], options[-1]) if options else (None, None)
+        keys = [int(key) if key_hint is int else _convert(key_hint, key) for key in value]
+        return origin({key: _convert(value_hint, item) for key, item in zip(keys, value.values())})
     if origin not in _UNIONS or value is None:
         return value
     if len(options) > 1 and any(map(_values.is_record_class, options)):

@@ -10,7 +10,7 @@ from enum import Enum
 from typing import TYPE_CHECKING, Any
 
 from ._step import emit
-from ._values import attributes, encode, names
+from ._values import DICTIONARIES, attributes, encode, names
 
 if TYPE_CHECKING:
     from ._runtime import Address, Runtime
@@ -176,8 +176,8 @@ def _mutable_parts(value: Any) -> list[Any]:
     """Returns the objects through which a value can be changed. A tuple counts if it has such an object."""
     parts: list[Any] = []
     is_instance = type(value) in names and not isinstance(value, Enum)
-    if isinstance(value, (list, tuple, set, frozenset, deque, dict)):
-        for item in value.values() if isinstance(value, dict) else value:
+    if isinstance(value, (list, tuple, set, frozenset, deque, *DICTIONARIES)):
+        for item in value.values() if isinstance(value, DICTIONARIES) else value:
             if type(item) not in (int, str):
                 parts += _mutable_parts(item)
     if is_instance:

@@ -15,7 +15,7 @@ from typing import Any, ClassVar, NoReturn
 
 from . import _output, _step
 from ._opaque import find_reader, hidden_parts
-from ._values import attributes, slots
+from ._values import DICTIONARIES, attributes, slots
 from ._virtual import NondeterminismError
 from .node import Node
 
@@ -225,6 +225,8 @@ class SharedState:
                 # Equal dictionaries can differ in their order.
                 self._add(name, _Reading(functools.partial(list, value)), list(value))
             return [*value.values(), *value, *hidden_parts(value)]
+        if isinstance(value, DICTIONARIES):
+            return [*value.values(), *value]
         if isinstance(value, (list, set, deque, bytearray, array)):
             self._add(name, value, copy(value))
         elif read := find_reader(value):

@@ -16,7 +16,7 @@ from collections.abc import Iterator
 from types import FunctionType
 from typing import Any, NamedTuple
 
-from ._values import attributes
+from ._values import DICTIONARIES, attributes
 from .node import Node
 from .properties import Property
 
@@ -138,7 +138,7 @@ def _is_same(live: Any, copied: Any, seen: dict[int, Any]) -> bool:
 
 
 def _parts(value: Any) -> list[Any]:
-    if isinstance(value, dict):
+    if isinstance(value, DICTIONARIES):
         return list(value.items())
     if isinstance(value, (set, frozenset)):
         return sorted(value, key=repr)

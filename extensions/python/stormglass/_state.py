@@ -24,12 +24,13 @@ from ._components import Instances
 from ._disk import Disk
 from ._runtime import Runtime
 from ._tasks import Future
-from ._values import Peers, attributes, encode, fields_of, names
+from ._values import DICTIONARIES, Peers, attributes, encode, fields_of, names
 from ._virtual import SeededRandom
 from .node import Node
 
 _SCALARS = frozenset({type(None), bool, int, float, complex, str, bytes, range})
-_BRACKETS: dict[type, str] = {list: "[", tuple: "(", set: "{", frozenset: "f{", dict: "d{"}
+_BRACKETS: dict[type, str] = {list: "[", tuple: "(", set: "{", frozenset: "f{"}
+_BRACKETS |= dict(zip(DICTIONARIES, ["d{", "fd{"]))
 _SHOWN_DEPTH_MAX = 12
 _CONSTANTS_MAX = 100_000
 # The texts of immutable values by `id`. An entry keeps its value alive, so that no other gets the same `id`.
@@ -62,10 +63,10 @@ def identity(root: Any, constants: dict[int, int]) -> str:
         elif id(value) in constants:
             parts.append(f"#{constants[id(value)]}")
         elif kind in _BRACKETS:
-            if kind not in (tuple, frozenset):
+            if kind in (list, set, dict):
                 seen[id(value)] = (len(seen), value)
             parts.append(f"{_BRACKETS[kind]}{len(value)}")
-            stack.extend([part for entry in value.items() for part in entry] if kind is dict else value)
+            stack.extend([part for entry in value.items() for part in entry] if kind in DICTIONARIES else value)
         elif isinstance(value, (type, ModuleType, Enum, Disk, SeededRandom, Runtime)):
             parts.append(repr(value) if isinstance(value, Enum) else getattr(value, "__name__", kind.__name__))
         else:
@@ -147,7 +148,7 @@ def _format(value: Any, enclosing: tuple[int, ...]) -> str:
     def show(item: Any) -> str:
         return fields(item, inner)
 
-    if isinstance(value, (dict, Instances)):
+    if isinstance(value, (*DICTIONARIES, Instances)):
         brackets, items = ("{", "}"), [f"{show(key)}: {show(item)}" for key, item in value.items()]
     elif isinstance(value, (set, frozenset)):
         brackets, items = ("{", "}"), sorted(sorted(map(show, value)), key=len)
@@ -186,7 +187,7 @@ def as_value(value: Any, enclosing: tuple[int, ...] = ()) -> Any:
     def convert(item: Any) -> Any:
         return as_value(item, (*enclosing, id(value)))
 
-    if isinstance(value, (dict, Instances, Disk)):
+    if isinstance(value, (*DICTIONARIES, Instances, Disk)):
         return {key if convert(key) is key else fields(key): convert(item) for key, item in value.items()}
     if isinstance(value, (list, tuple, set, frozenset, deque)):
         return list(map(convert, value))

@@ -14,6 +14,7 @@ lacks is packed as a triple that starts with an ellipsis:
 
 from __future__ import annotations
 
+import builtins
 import contextlib
 import dataclasses
 import datetime
@@ -66,6 +67,13 @@ _STANDARD: dict[type, tuple[Callable[..., Any], Callable[[Any], dict[str, Any]]]
         lambda it: {"start": it.start, "stop": it.stop, "step": it.step},
     ),
 }
+
+DICTIONARIES: tuple[type[dict[Any, Any]], ...] = (dict,)
+"""The built-in mappings. Python 3.15 adds `frozendict`, which is no subclass of `dict`."""
+
+if _frozendict := getattr(builtins, "frozendict", None):
+    DICTIONARIES += (_frozendict,)
+    _STANDARD[_frozendict] = (lambda **fields: _frozendict(fields[""]), lambda value: {"": dict(value)})
 
 names: dict[type, str] = {}
 """The classes whose instances are values, each with the shortest name that identifies it."""

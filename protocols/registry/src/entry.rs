@@ -10,6 +10,7 @@ use kernel::property::{Metric, PropertyInfo};
 use kernel::protocol_spec::{Declarations, FaultModel, Layers, ProtocolInfo, ProtocolSpec};
 use kernel::settings::metadata::{Choices, Kind, ParameterType};
 use kernel::settings::{ErrorKind, MarkInfo, Reader};
+use kernel::shape::Shape;
 use kernel::wire;
 use links::{AnyFrame, Hop};
 use serde::Deserialize;
@@ -52,6 +53,9 @@ pub struct RegistryEntry {
     pub(super) is_opaque: bool,
     /// Whether a layer has a `Disk` type, or the loaded code uses its disk.
     pub has_disk: bool,
+    /// Returns the shape of the layers' disk.
+    #[doc(hidden)] // For the UDP runtime.
+    pub disk_shape: fn() -> Shape,
     /// Returns the text of an encoded indication, or `None` if it cannot be decoded.
     pub describe_indication: fn(&[u8]) -> Option<String>,
     /// Converts an encoded request or indication for a script in another language.
@@ -84,6 +88,9 @@ impl RegistryEntry {
         ) -> (bool, bool, Vec<Invariant>, KindProbe) {
             (P::IS_OPAQUE, size_of::<P::Disk>() > 0, P::invariants(), message_kinds::<P::Message>)
         }
+        fn disk_shape<R: ProtocolSpec, P: Layers<R>>(_: fn(R, NodeId) -> P) -> fn() -> Shape {
+            Shape::of_disk::<P::Disk>
+        }
         let (is_opaque, has_disk, invariants, probe_message_kinds) = inspect(R::layers);
         let mut entry = RegistryEntry {
             info: &R::INFO,
@@ -96,6 +103,7 @@ impl RegistryEntry {
             marks: R::MARKS,
             is_opaque,
             has_disk,
+            disk_shape: disk_shape(R::layers),
             describe_indication: describe_indication::<R::Port>,
             port_event: PortEvent::decode::<R::Port>,
             explainer: explainer::<R::Port>,

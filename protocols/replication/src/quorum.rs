@@ -23,6 +23,7 @@ use core::marker::PhantomData;
 
 use base::peer_sampling::send_to_random_peers;
 use kernel::prelude::*;
+use kernel::protocol::Hooks;
 use kernel::settings::Variation;
 use kernel::text::Text;
 use macros::payload;
@@ -207,6 +208,14 @@ impl<V: Payload, Q: AtLeast<Reliable>> Protocol for QuorumRegister<V, Q> {
     type Timer = Never;
     type Disk = StoredValue<V>;
 
+    fn hooks() -> Hooks<Self> {
+        Hooks::with_disk_settings(|register: &Self, nodes| {
+            let read = quorum_size(register.settings.read_quorum, nodes);
+            let write = quorum_size(register.settings.write_quorum, nodes);
+            [("nodes", nodes), ("read", read), ("write", write)].into()
+        })
+    }
+
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {
             Event::Boot(boot) => {
@@ -389,6 +398,7 @@ impl ProtocolSpec for QuorumRegisterSettings {
         source: "Attiya, Bar-Noy, Dolev 1995",
         layers: &["QuorumRegister"],
         fault_model: FaultModel::CrashRecovery,
+        disk_settings: &["read", "write"],
         ..ProtocolInfo::DEFAULT
     };
     type Port = Register<Text, Atomic>;

@@ -83,6 +83,7 @@ impl ProtocolSpec for RetryRpcSettings {
             parameters: r#"retries: 1000, idempotency: Keys(ttl: "24h")"#,
             ..Template::LONG_DEADLINE
         },
+        disk_settings: &["tiers"],
         ..ProtocolInfo::DEFAULT
     };
     type Port = Rpc<ExampleServices>;

@@ -118,16 +118,8 @@ impl ProtocolSpec for ServicesSettings {
         not_guaranteed: &["at_most_once_effect", "read_your_writes", "monotonic_reads"],
         unsupported_faults: &[("CorruptFile", "use `LostWrites`")],
         // A process cannot change its host's connections or the placement of its data.
-        fixed_settings: &[
-            "replicas",
-            "shards",
-            "sharding",
-            "reshard",
-            "autoscale",
-            "store",
-            "tcp",
-            "discovery_delay",
-        ],
+        fixed_settings: &["reshard", "autoscale", "store", "tcp", "discovery_delay"],
+        disk_settings: &["replicas", "shards", "sharding"],
         has_own_transport: true,
         warning_marks: &["process_stopped"],
         limit_marks: &["http2_window_full", "stream_ended", "stream_unread"],

@@ -17,6 +17,7 @@
 pub mod editor;
 mod expect;
 mod faults;
+mod heading;
 mod library;
 mod modify;
 mod network;
@@ -58,13 +59,14 @@ pub use network::{
     Routing, Timing,
 };
 pub use protocol::resolved::ResolvedSettings;
+pub use protocol::setting_value::setting_value;
 pub use read::examples::examples;
 pub(crate) use read::file_value;
 pub use read::invalid::InvalidScenario;
 pub use read::protocol_settings::parse_settings;
 pub use read::{
-    Overrides, ReadResult, Variant, describe, includes_point, read, read_axes, validate,
-    with_default_settings,
+    Overrides, ReadResult, Variant, describe, includes_point, read, read_all_variants, read_axes,
+    validate, with_default_settings,
 };
 pub use scenario::default_end::LATEST_END;
 pub use scenario::environment::{Environment, steps_without_node};
@@ -87,6 +89,7 @@ pub use syntax::rate::{Rate, RateError};
 pub use syntax::render::{
     DiagnosticStyle, render_diagnostic, render_diagnostic_json, render_diagnostic_line,
 };
+pub use syntax::separators::check_seed_separators;
 pub use syntax::source_span::{PermittedProgram, SourceId, SourceSpan, Sources};
 pub use syntax::units::{Offset, format_size, format_size_rounded, read_bytes};
 pub use syntax::variation::{FreeSetting, Variation};

@@ -97,6 +97,20 @@ pub(crate) fn find_delimiter<'t>(lines: impl Iterator<Item = &'t str>) -> Option
     (count(&best) > spaced).then_some(best)
 }
 
+/// Describes the first two names that differ only in their case. Single letters are distinct.
+pub(crate) fn find_case_twins(names: &[impl AsRef<str>]) -> Option<String> {
+    let mut seen = std::collections::BTreeMap::new();
+    let words = names
+        .iter()
+        .map(AsRef::as_ref)
+        .filter(|name| name.chars().filter(|next| next.is_alphabetic()).count() > 1);
+    words.into_iter().find_map(|name| {
+        let earlier = seen.insert(name.to_lowercase(), name)?;
+        let [earlier, name] = [earlier, name].map(crate::syntax::message_text::sanitize_input);
+        Some(format!("`{earlier}` and `{name}` differ only in case"))
+    })
+}
+
 /// Returns the characters of `line` that are outside double quotes, with their byte offsets.
 pub(crate) fn chars_outside_quotes(line: &str) -> impl Iterator<Item = (usize, char)> {
     let mut is_quoted = false;

@@ -46,7 +46,8 @@ pub use diagnose::Trials;
 pub use diagnose::most_varied_field;
 pub use diagnose::{diagnose, is_slow_to_diagnose, locate_divergence};
 pub use distributed::{
-    DistributedRun, Merger, PartId, RealFault, apply_stalled_links, apply_suspension,
+    ClockOffsets, ClockShifts, DistributedRun, Merger, PartId, RealFault, apply_stalled_links,
+    apply_suspension,
 };
 pub use excerpt::excerpt;
 pub use execute::cluster::keys_from_seed;

@@ -4,6 +4,7 @@ use std::borrow::Cow;
 use std::io::{self, Write};
 
 use kernel::property::MetricUnit;
+use kernel::text::to_cell;
 use run::storage::OutputPath;
 use serde_json::{Map, Value, json};
 use stats::{Mean, percentile};
@@ -116,7 +117,7 @@ fn write_runs_csv<'r>(
     table.write_record(columns)?;
     for row in rows {
         for cell in row.values() {
-            table.write_field(cell.as_bytes())?;
+            table.write_field(to_cell(&cell).as_bytes())?;
         }
         table.write_record(None::<&[u8]>)?;
     }
@@ -222,7 +223,7 @@ fn points_csv(
         let tally = point.verdict_counts();
         let counts = [tally.passed, tally.failed, tally.inconclusive];
         let point_cells: Vec<String> = key_columns
-            .map(|name| point.rows[0].get(name).unwrap_or_default())
+            .map(|name| to_cell(&point.rows[0].get(name).unwrap_or_default()).into_owned())
             .chain(counts.map(|count| count.to_string()))
             .collect();
         for (metric, samples) in metrics.iter().zip(point.columns(&metrics)) {

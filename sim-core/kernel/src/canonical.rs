@@ -82,6 +82,8 @@ pub struct Digest {
     /// The nominal size in bytes. Integers count at their declared width. Lengths and variant
     /// indices count as four bytes.
     pub size: u32,
+    /// The size of the [`wire`](super::wire) encoding in bytes, in which small integers are shorter.
+    pub wire_size: u32,
     /// The message kind: the serde name of the type or, for an enum, of the variant.
     ///
     /// An [`Either`](super::either::Either), or any type with that serde name, has the kind of its
@@ -141,6 +143,7 @@ impl CanonicalEncoder<StableHasher> {
         Digest {
             hash: payload.unwrap_or(self.words).finish(),
             size: self.size,
+            wire_size: self.wire_size,
             kind: self.kind.unwrap_or_default(),
         }
     }
@@ -154,6 +157,7 @@ impl CanonicalEncoder<StableHasher> {
 pub struct Encoding {
     words: Vec<u64>,
     size: u32,
+    wire_size: u32,
     kind: Option<&'static str>,
 }
 
@@ -164,8 +168,9 @@ impl Encoding {
     /// Panics if the value's `Serialize` implementation fails.
     #[must_use]
     pub fn new<T: Serialize + ?Sized>(value: &T) -> Encoding {
-        let CanonicalEncoder { words, size, kind, .. } = encode(value, Vec::with_capacity(8), None);
-        Encoding { words, size, kind }
+        let CanonicalEncoder { words, size, wire_size, kind, .. } =
+            encode(value, Vec::with_capacity(8), None);
+        Encoding { words, size, wire_size, kind }
     }
 
     /// Serializes the cached encoding in place of the original value.
@@ -272,6 +277,8 @@ const SENT_EARLIER_MARKER: &str = "$SentEarlier";
 const CACHED_MARKER: &str = "$Encoded";
 /// A marker name that switches the canonical encoder back to encoding the next value normally.
 const UNCACHED_MARKER: &str = "$Itself";
+/// A marker name that makes the canonical encoder take a variant's index as its wire size.
+const WIRE_SIZE_MARKER: &str = "$WireSize";
 
 struct Framed<'a, M, F> {
     msg: &'a M,
@@ -298,16 +305,21 @@ impl<F: Fn() -> Vec<u8>> Serialize for CachedValue<'_, F> {
         // `is_human_readable` identifies the canonical encoder, which returns `true` directly after
         // `CACHED_MARKER` and at no other time.
         if serializer.is_human_readable() {
-            let Encoding { words, size, kind } = self.encoding;
+            let Encoding { size, kind, .. } = self.encoding;
             let kind = kind.unwrap_or_default();
-            return serializer.serialize_newtype_variant(
-                CACHED_MARKER,
-                *size,
-                kind,
-                &Unprefixed(words),
-            );
+            let words = CachedWords(self.encoding);
+            return serializer.serialize_newtype_variant(CACHED_MARKER, *size, kind, &words);
         }
         Unprefixed(&(self.bytes)()).serialize(serializer)
+    }
+}
+
+struct CachedWords<'a>(&'a Encoding);
+
+impl Serialize for CachedWords<'_> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let Encoding { words, wire_size, .. } = self.0;
+        serializer.serialize_newtype_variant(WIRE_SIZE_MARKER, *wire_size, "", &Unprefixed(words))
     }
 }
 
@@ -376,6 +388,7 @@ impl WordSink for Vec<u64> {
 struct CanonicalEncoder<W> {
     words: W,
     size: u32,
+    wire_size: u32,
     kind: Option<&'static str>,
     /// Whether a frame keeps its own kind instead of taking that of its message.
     keeps_frame_kind: bool,
@@ -396,6 +409,7 @@ impl<W: WordSink> CanonicalEncoder<W> {
         CanonicalEncoder {
             words,
             size: 0,
+            wire_size: 0,
             kind: None,
             keeps_frame_kind: false,
             accepts_cached: false,
@@ -434,11 +448,27 @@ impl<W: WordSink> CanonicalEncoder<W> {
         }
     }
 
+    /// Adds a number that takes `bytes` nominally and `wire_bytes` on the wire.
     #[inline]
-    fn put(&mut self, word: u64, bytes: u32) -> Result<(), EncodeError> {
+    fn put_sized(&mut self, word: u64, bytes: u32, wire_bytes: u32) -> Result<(), EncodeError> {
         self.words.write_word(word);
         self.size = self.size.saturating_add(bytes);
+        self.wire_size = self.wire_size.wrapping_add(wire_bytes);
         Ok(())
+    }
+
+    /// Adds an unsigned integer that is declared with this number of bytes.
+    #[inline]
+    fn put(&mut self, word: u64, bytes: u32) -> Result<(), EncodeError> {
+        self.put_sized(word, bytes, if bytes == 1 { 1 } else { varint_size(word) })
+    }
+
+    /// Adds a signed integer, in two's complement. The wire has it in zigzag encoding.
+    #[inline]
+    fn put_signed(&mut self, value: i64, bytes: u32) -> Result<(), EncodeError> {
+        let zigzag = (value << 1 ^ value >> 63).cast_unsigned();
+        let wire_bytes = if bytes == 1 { 1 } else { varint_size(zigzag) };
+        self.put_sized(value.cast_unsigned(), bytes, wire_bytes)
     }
 
     /// Splices in the words of a cached encoding. The nominal size grows by `size` bytes in total,
@@ -464,6 +494,12 @@ impl<W: WordSink> CanonicalEncoder<W> {
         self.put(length as u64, 4)?;
         Ok(self)
     }
+}
+
+/// Returns the number of bytes of an integer on the wire, each of which holds seven bits.
+#[inline]
+const fn varint_size(value: u64) -> u32 {
+    ((value | 1).ilog2() * 9 + 73) / 64
 }
 
 /// The encoder's error type. A failure panics instead, so no type's serialization code is compiled
@@ -493,11 +529,10 @@ macro_rules! integers {
     };
 }
 
-/// Implements the signed integer methods, which encode in two's complement.
 macro_rules! signed_integers {
     ($($name:ident: $type:ty => $bytes:literal),*) => {
         $(fn $name(self, value: $type) -> Result<(), EncodeError> {
-            self.put(u64::from_le_bytes(i64::from(value).to_le_bytes()), $bytes)
+            self.put_signed(i64::from(value), $bytes)
         })*
     };
 }
@@ -522,11 +557,11 @@ impl<'a, W: WordSink> Serializer for &'a mut CanonicalEncoder<W> {
     );
 
     fn serialize_f32(self, value: f32) -> Result<(), EncodeError> {
-        self.put(u64::from(value.to_bits()), 4)
+        self.put_sized(u64::from(value.to_bits()), 4, 4)
     }
 
     fn serialize_f64(self, value: f64) -> Result<(), EncodeError> {
-        self.put(value.to_bits(), 8)
+        self.put_sized(value.to_bits(), 8, 8)
     }
 
     fn serialize_str(self, value: &str) -> Result<(), EncodeError> {
@@ -535,10 +570,10 @@ impl<'a, W: WordSink> Serializer for &'a mut CanonicalEncoder<W> {
 
     fn serialize_bytes(self, value: &[u8]) -> Result<(), EncodeError> {
         self.words.write_bytes(value);
-        self.size = self
-            .size
-            .saturating_add(4)
-            .saturating_add(u32::try_from(value.len()).unwrap_or(u32::MAX));
+        let length = u32::try_from(value.len()).unwrap_or(u32::MAX);
+        self.size = self.size.saturating_add(4).saturating_add(length);
+        self.wire_size =
+            self.wire_size.wrapping_add(varint_size(length.into())).wrapping_add(length);
         Ok(())
     }
 
@@ -594,6 +629,12 @@ impl<'a, W: WordSink> Serializer for &'a mut CanonicalEncoder<W> {
     ) -> Result<(), EncodeError> {
         if type_name == CACHED_MARKER {
             return self.splice_cached(index, name, value);
+        }
+        if type_name == WIRE_SIZE_MARKER {
+            let wire_size = self.wire_size.wrapping_add(index);
+            value.serialize(&mut *self)?;
+            self.wire_size = wire_size;
+            return Ok(());
         }
         self.record_kind(type_name, name);
         self.put(u64::from(index), 4)?;
@@ -725,6 +766,17 @@ mod tests {
         assert_eq!(digest("hello").hash, VECTORS[1]);
         assert_eq!(digest(&vec![1u32, 2, 3]).hash, VECTORS[2]);
         assert_eq!(digest(&Some((1u8, -1i64))).hash, VECTORS[3]);
+    }
+
+    proptest::proptest! {
+        #[test]
+        fn the_wire_size_is_that_of_the_wire_encoding(
+            value: (u8, i8, u16, i32, f64, String, Option<Vec<u32>>, Result<bool, i16>),
+            bits in 0..64_u32,
+        ) {
+            let value = (value, u64::MAX >> bits, 1_u64 << bits, i64::MIN >> bits);
+            assert_eq!(digest(&value).wire_size as usize, crate::wire::size(&value));
+        }
     }
 
     /// The kind is the outermost name other than `Either`. Numbers and strings have no kind.

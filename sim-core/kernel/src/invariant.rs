@@ -120,6 +120,7 @@ trait Describe: core::fmt::Debug {
     fn tasks(&self) -> Vec<String>;
     fn export(&self) -> Option<String>;
     fn decodes(&self, disk: &dyn Any, node: NodeId, nodes: u32) -> bool;
+    fn disk_settings(&self, nodes: u32) -> Vec<(&'static str, u32)>;
 }
 
 impl<P: Protocol> Describe for P {
@@ -137,6 +138,10 @@ impl<P: Protocol> Describe for P {
 
     fn decodes(&self, disk: &dyn Any, node: NodeId, nodes: u32) -> bool {
         disk.downcast_ref().is_some_and(|disk| (P::hooks().decodes)(self, disk, node, nodes))
+    }
+
+    fn disk_settings(&self, nodes: u32) -> Vec<(&'static str, u32)> {
+        (P::hooks().disk_settings)(self, nodes)
     }
 }
 
@@ -192,6 +197,13 @@ impl<'a> LayerRef<'a> {
     #[doc(hidden)] // For the engine.
     pub fn decodes(&self, node: NodeId, nodes: u32) -> bool {
         self.described.decodes(self.disk, node, nodes)
+    }
+
+    /// Returns the layer's [disk settings](crate::protocol::Hooks::disk_settings).
+    #[must_use]
+    #[doc(hidden)] // For the UDP runtime.
+    pub fn disk_settings(&self, nodes: u32) -> Vec<(&'static str, u32)> {
+        self.described.disk_settings(nodes)
     }
 }
 

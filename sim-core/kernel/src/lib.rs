@@ -15,6 +15,8 @@ pub mod histogram;
 pub mod id;
 pub mod interface;
 pub mod interposer;
+#[doc(hidden)] // For the command and the adapters.
+pub mod interrupt;
 pub mod invariant;
 pub mod message_kinds;
 pub mod nested;
@@ -30,6 +32,8 @@ pub mod random;
 pub mod receivers;
 pub mod roles;
 pub mod settings;
+#[doc(hidden)] // For the UDP runtime.
+pub mod shape;
 pub mod stack;
 pub mod summary;
 pub mod test_harness;

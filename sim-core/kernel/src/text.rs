@@ -11,6 +11,7 @@
 //! ```
 
 use core::fmt;
+use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::sync::{Arc, PoisonError, RwLock};
 
@@ -172,6 +173,34 @@ impl<'de> Deserialize<'de> for Text {
             }
         }
         d.deserialize_str(Visitor)
+    }
+}
+
+/// Returns a cell of a CSV file that a spreadsheet reads as this text, and not as a formula.
+#[must_use]
+#[doc(hidden)] // For the writers of tables.
+pub fn to_cell(text: &str) -> Cow<'_, str> {
+    if is_formula(text.trim_start_matches('\'')) { format!("'{text}").into() } else { text.into() }
+}
+
+/// Reverses [`to_cell`].
+#[must_use]
+#[doc(hidden)] // For the readers of tables.
+pub fn from_cell(cell: &str) -> &str {
+    cell.strip_prefix('\'').filter(|text| is_formula(text.trim_start_matches('\''))).unwrap_or(cell)
+}
+
+fn is_formula(text: &str) -> bool {
+    let text = text.trim_start();
+    match text.strip_prefix(['+', '-']) {
+        Some("") => false,
+        // A number with a sign, and perhaps with a unit, is harmless.
+        Some(amount) => {
+            let is_amount = amount.starts_with(|first: char| first.is_ascii_digit())
+                && amount.chars().all(|next| next.is_ascii_alphanumeric() || next == '.');
+            !is_amount && text.parse::<f64>().is_err()
+        }
+        None => text.starts_with(['=', '@']),
     }
 }
 

@@ -201,27 +201,68 @@ impl From<SimDuration> for core::time::Duration {
 impl FromStr for SimDuration {
     type Err = ParseDurationError;
 
-    /// Parses a decimal number and a unit without rounding: `"1.5ms"` is 1,500,000 ns, and
-    /// `"0.1ns"` is an error.
+    /// Parses decimal numbers with units, without rounding: `"1.5ms"` is 1,500,000 ns, and `"0.1ns"`
+    /// is an error. Several parts have descending units, as in `"1min30s"`.
     fn from_str(text: &str) -> Result<SimDuration, ParseDurationError> {
-        let text = text.trim();
-        let end = text
-            .find(|c: char| !(c.is_ascii_digit() || c == '.' || c == '_'))
-            .unwrap_or(text.len());
-        let number = &text[..end];
-        let unit = text[end..].trim_start();
+        let is_in_number = |character: char| matches!(character, '0'..='9' | '.' | '_');
+        let mut rest = text.trim();
+        let mut total = 0_u64;
+        let mut previous_scale = None;
+        loop {
+            let (number, after) =
+                rest.split_at(rest.find(|next| !is_in_number(next)).unwrap_or(rest.len()));
+            if !number
+                .strip_prefix('.')
+                .unwrap_or(number)
+                .starts_with(|first: char| first.is_ascii_digit())
+                || number.matches('.').count() > 1
+            {
+                return Err(previous_scale.map_or(ParseDurationError::MissingNumber, |_| {
+                    ParseDurationError::UnknownUnit
+                }));
+            }
+            let (unit, later) = after.split_at(after.find(is_in_number).unwrap_or(after.len()));
+            let is_alone = previous_scale.is_none() && later.is_empty();
+            let scale = match unit.trim() {
+                "" if is_alone => return Err(ParseDurationError::MissingUnit),
+                // Alone, it could be a typo for `ms`.
+                "m" if !is_alone => SimDuration::of_unit("min"),
+                name => SimDuration::of_unit(name),
+            };
+            let scale =
+                scale.filter(|scale| previous_scale.is_none_or(|previous| *scale < previous));
+            let scale = scale.ok_or(ParseDurationError::UnknownUnit)?;
+            let part = SimDuration::scaled(number, scale.0)?;
+            total = total.checked_add(part.0).ok_or(ParseDurationError::TooLong)?;
+            if later.is_empty() {
+                return Ok(SimDuration(total));
+            }
+            previous_scale = Some(scale);
+            rest = later;
+        }
+    }
+}
+
+impl SimDuration {
+    /// Returns the length of a unit, given its symbol or its name.
+    #[must_use]
+    #[doc(hidden)] // For the headers of tables.
+    pub fn of_unit(name: &str) -> Option<SimDuration> {
+        let symbol = match name {
+            "hr" | "hrs" | "hour" | "hours" => "h",
+            "mins" | "minute" | "minutes" => "min",
+            "sec" | "secs" | "second" | "seconds" => "s",
+            "msec" | "msecs" | "millis" | "millisecond" | "milliseconds" => "ms",
+            "µs" | "μs" | "usec" | "usecs" | "micros" | "microsecond" | "microseconds" => "us",
+            "nsec" | "nsecs" | "nanos" | "nanosecond" | "nanoseconds" => "ns",
+            symbol => symbol,
+        };
+        UNITS.into_iter().find(|(known, _)| *known == symbol).map(|(_, nanos)| SimDuration(nanos))
+    }
+
+    /// Multiplies a decimal number by a unit of `scale` nanoseconds.
+    fn scaled(number: &str, scale: u64) -> Result<SimDuration, ParseDurationError> {
         let (integer_part, fraction) = number.split_once('.').unwrap_or((number, ""));
-        if !integer_part.starts_with(|c: char| c.is_ascii_digit()) || fraction.contains('.') {
-            return Err(ParseDurationError::MissingNumber);
-        }
-        if unit.is_empty() {
-            return Err(ParseDurationError::MissingUnit);
-        }
-        let unit = if unit == "µs" { "us" } else { unit };
-        let (_, scale) = UNITS
-            .into_iter()
-            .find(|(name, _)| *name == unit)
-            .ok_or(ParseDurationError::UnknownUnit)?;
         let mut ns: u128 = 0;
         for digit in integer_part.bytes().filter(u8::is_ascii_digit) {
             ns = ns * 10 + u128::from(digit - b'0') * u128::from(scale);

@@ -9,13 +9,17 @@ use kernel::property::{Delayer, Moment};
 use kernel::protocol_spec::FaultModel;
 use kernel::time::{SimDuration, SimTime};
 use run::report::Note;
-use run::{Doubt, ProtocolPanic, RealFault, Run, RunOptions, evaluate_outcome, explain_real_run};
+use run::{
+    ClockOffsets, ClockShifts, Doubt, ProtocolPanic, RealFault, Run, RunOptions, evaluate_outcome,
+    explain_real_run,
+};
 use udp::recording::Mode;
 use udp::stats::LoopStats;
 
 use crate::membership::Membership;
 use crate::merge::{MergeOptions, Merged, ReplayError, merge};
 use crate::recordings::{RecordingFile, with_limits_of};
+use crate::traffic::correct_bytes;
 
 /// The message of a panic that only a recording reports.
 const UNKNOWN_PANIC: &str = "from a recording";
@@ -83,10 +87,11 @@ pub fn check_recordings(
 pub(crate) fn check_whole_cluster(
     scenario: &Scenario,
     recording: &RecordingFile,
-    outcome: SimOutcome,
+    mut outcome: SimOutcome,
     panicked: Option<ProtocolPanic>,
     simulated: Run,
 ) -> CheckedRun {
+    correct_bytes(scenario, std::slice::from_ref(recording), &mut outcome);
     let mut run = evaluate_outcome(scenario, outcome, panicked, simulated.metrics.steps);
     apply_suspensions(scenario, std::slice::from_ref(recording), &mut run);
     run::apply_stalled_links(scenario, &simulated, &mut run);
@@ -116,7 +121,8 @@ fn check_processes(
     )?;
     let membership = Membership::of(recordings);
     merged.add_membership(&membership.absent, &membership.joins);
-    merged.add_faults(&[&network.certain[..], &absences(recordings, &membership)].concat());
+    let faults = [&network.certain[..], &absences(recordings, &membership)].concat();
+    merged.add_faults(&faults);
     merged.lost_to_crashes.append(&mut network.lost_to_crashes);
     merged.lost_in_network.append(&mut network.lost);
 
@@ -133,7 +139,8 @@ fn check_processes(
         judged.environment.stop.when = StopWhen::Quiescent;
         merged.end_time = merged.end_time.min(stopped_at);
     }
-    let outcome = merged.outcome(&judged);
+    let mut outcome = merged.outcome(&judged);
+    correct_bytes(scenario, recordings, &mut outcome);
     let simulated = match options.simulated {
         Some(simulated) if !is_stopped_early => simulated,
         _ => {
@@ -149,15 +156,20 @@ fn check_processes(
     let mut run = evaluate_outcome(&judged, outcome, panicked, simulated.metrics.steps);
 
     let errors = Vec::from_iter(recordings.iter().map(|it| Some(it.header.alignment?.error)));
-    let uncertainty = match mode {
-        Mode::Standalone => clocks.uncertainty(&errors, stopped_at),
-        // All processes read the clock of one host.
-        Mode::Child | Mode::WholeCluster => Some(SimDuration::ZERO),
+    let offsets = ClockOffsets {
+        nodes: recordings.iter().map(RecordingFile::node).collect(),
+        max_lead: match mode {
+            Mode::Standalone => clocks.max_leads(&errors, stopped_at),
+            // All processes read the clock of one host.
+            Mode::Child | Mode::WholeCluster => {
+                vec![vec![Some(SimDuration::ZERO); recordings.len()]; recordings.len()]
+            }
+        },
+        communicating: std::mem::take(&mut network.communicating),
     };
-    if uncertainty != Some(SimDuration::ZERO) {
-        let shifted = |offset| shifted_runs(replayed, recordings, offset);
-        merged.apply_clock_uncertainty(&judged, uncertainty, shifted, &mut run);
-    }
+    let uncertainty = merged.clock_uncertainty(&offsets);
+    let shifted = |shifts: &ClockShifts| shifted_run(replayed, recordings, &faults, shifts);
+    merged.apply_clock_uncertainty(&judged, &offsets, shifted, &mut run);
     merged.apply_possible_faults(&judged, &network.possible, Doubt::PossibleOutage, &mut run);
     let blocked = blocked_outputs(recordings);
     if !blocked.is_empty() {
@@ -167,12 +179,11 @@ fn check_processes(
     apply_suspensions(&judged, recordings, &mut run);
     run::apply_stalled_links(&judged, &simulated, &mut run);
     // The time limit also interrupts an idle node, if the clock of a peer is behind.
-    let first_interruption = final_interruptions(recordings).min();
-    if let Some(at) = first_interruption.or(merged.idle_since.map(|_| limit)) {
-        // Use the earliest time that another clock may have shown.
-        let earliest = uncertainty.map_or(0, |it| at.as_nanos().saturating_sub(it.as_nanos()));
-        merged.apply_interruption(&judged, SimTime::from_nanos(earliest), &mut run);
+    let mut stops = Vec::from_iter(final_interruptions(recordings));
+    if stops.is_empty() && merged.idle_since.is_some() {
+        stops.extend(offsets.nodes.iter().map(|node| (*node, limit)));
     }
+    merged.apply_interruptions(&judged, &stops, &offsets, &mut run);
     drop(merged);
     explain_real_run(&judged, &mut run, |trace_limit| {
         let options = MergeOptions { trace_limit, ..MergeOptions::default() };
@@ -197,8 +208,8 @@ fn check_processes(
     Ok(checked)
 }
 
-/// Returns the times at which nodes were stopped permanently. A stop before a restart is a crash.
-fn final_interruptions(recordings: &[RecordingFile]) -> impl Iterator<Item = SimTime> {
+/// Returns the nodes that were stopped permanently, and when. A stop before a restart is a crash.
+fn final_interruptions(recordings: &[RecordingFile]) -> impl Iterator<Item = (NodeId, SimTime)> {
     let has_successor = |it: &RecordingFile| {
         let mut of_node = recordings.iter().filter(|other| other.node() == it.node());
         of_node
@@ -207,7 +218,7 @@ fn final_interruptions(recordings: &[RecordingFile]) -> impl Iterator<Item = Sim
     recordings
         .iter()
         .filter(move |it| !has_successor(it))
-        .filter_map(|it| it.summary.interrupted_at)
+        .filter_map(|recording| Some((recording.node(), recording.summary.interrupted_at?)))
 }
 
 fn recorded_panic(outcome: &SimOutcome, message: Option<String>) -> Option<ProtocolPanic> {
@@ -216,22 +227,24 @@ fn recorded_panic(outcome: &SimOutcome, message: Option<String>) -> Option<Proto
     (outcome.stop_reason == StopReason::Panicked).then(|| ProtocolPanic::new(at, message))
 }
 
-/// Returns the runs in which the clock of one process is `offset` ahead of or behind all others.
-fn shifted_runs(
+/// Returns the run with other offsets between its clocks.
+fn shifted_run(
     scenario: &Scenario,
     recordings: &[RecordingFile],
-    offset: SimDuration,
-) -> impl Iterator<Item = run::DistributedRun> {
-    let cases = (0..recordings.len()).flat_map(|index| [(index, true), (index, false)]);
-    cases.filter_map(move |(shifted, is_ahead)| {
-        let shift = |index| if (index == shifted) == is_ahead { offset } else { SimDuration::ZERO };
-        let shifts = Vec::from_iter((0..recordings.len()).map(shift));
-        let options = MergeOptions { shifts: &shifts, ..MergeOptions::default() };
-        let mut run = merge(scenario, recordings, options).ok()?.run;
-        let membership = Membership::of(recordings);
-        run.add_membership(&membership.absent, &membership.joins);
-        Some(run)
-    })
+    faults: &[RealFault],
+    ClockShifts { shifts, reference }: &ClockShifts,
+) -> Option<run::DistributedRun> {
+    let options = MergeOptions { shifts, ..MergeOptions::default() };
+    let mut run = merge(scenario, recordings, options).ok()?.run;
+    let membership = Membership::of(recordings);
+    run.add_membership(&membership.absent, &membership.joins);
+    let shift = |fault: &RealFault| RealFault {
+        from: fault.from.after(*reference),
+        until: fault.until.after(*reference),
+        ..*fault
+    };
+    run.add_faults(&Vec::from_iter(faults.iter().map(shift)));
+    Some(run)
 }
 
 /// Returns the period from time zero to the first boot of each node that started late.

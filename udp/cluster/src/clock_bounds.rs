@@ -28,15 +28,15 @@ impl ClockBounds {
         *shortest = transit.min(*shortest);
     }
 
-    /// Returns the maximum offset between any two clocks until the time `end`, or `None` if it has
-    /// no known bound. `errors` has the error of each process's clock, if that was synchronized.
+    /// Returns [the largest lead](run::ClockOffsets::max_lead) of each clock over each other until the
+    /// time `end`. `errors` has the error of each process's clock, if that was synchronized.
     ///
     /// The bounds are difference constraints, which the Floyd-Warshall algorithm combines.
-    pub(crate) fn uncertainty(
+    pub(crate) fn max_leads(
         &self,
         errors: &[Option<SimDuration>],
         end: SimTime,
-    ) -> Option<SimDuration> {
+    ) -> Vec<Vec<Option<SimDuration>>> {
         const UNBOUNDED: i128 = i128::MAX / 4;
         let error = |index: usize| errors[index].map(|it| i128::from(it.as_nanos()));
         let indices = || 0..errors.len();
@@ -48,9 +48,6 @@ impl ClockBounds {
         for (&(sender, receiver), &transit) in &self.transit_times {
             max_lead[sender][receiver] = max_lead[sender][receiver].min(transit);
         }
-        // A message that seems to arrive before it was sent proves an offset, even if the other
-        // bounds exclude it.
-        let proven = max_lead.iter().flatten().map(|lead| -lead).max().unwrap_or(0);
         // Negative cycles, which drift can cause, would shrink the bounds without limit.
         max_lead.iter_mut().flatten().for_each(|lead| *lead = (*lead).max(0));
         for via in indices() {
@@ -58,10 +55,17 @@ impl ClockBounds {
                 max_lead[a][b] = max_lead[a][b].min(max_lead[a][via] + max_lead[via][b]);
             }
         }
-        let pairs = indices().flat_map(|a| indices().filter(move |b| *b != a).map(move |b| (a, b)));
-        let offset = pairs.map(|(a, b)| max_lead[a][b]).fold(proven.max(0), i128::max);
-        let offset = u64::try_from(offset).ok()?;
-        Some(SimDuration::from_nanos(offset.saturating_add(end.as_nanos() / DRIFT_DIVISOR)))
+        // A message that seems to arrive before it was sent proves an offset, even if the other
+        // bounds exclude it.
+        for (&(sender, receiver), &transit) in &self.transit_times {
+            max_lead[receiver][sender] = max_lead[receiver][sender].max(-transit);
+        }
+        let drift = end.as_nanos() / DRIFT_DIVISOR;
+        let bound = |a: usize, b: usize| match u64::try_from(max_lead[a][b]) {
+            _ if a == b => Some(SimDuration::ZERO),
+            lead => Some(SimDuration::from_nanos(lead.ok()?.saturating_add(drift))),
+        };
+        indices().map(|a| indices().map(|b| bound(a, b)).collect()).collect()
     }
 }
 
@@ -79,7 +83,8 @@ mod tests {
         }
         let errors = Vec::from_iter(errors.iter().map(|it| it.map(SimDuration::from_millis)));
         let end = time(messages.iter().map(|it| it.3).max().unwrap_or(0));
-        bounds.uncertainty(&errors, end).map(|it| it.as_nanos() / 1_000)
+        let leads: Option<Vec<_>> = bounds.max_leads(&errors, end).into_iter().flatten().collect();
+        Some(leads?.into_iter().max()?.as_nanos() / 1_000)
     }
 
     #[test]

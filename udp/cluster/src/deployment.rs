@@ -152,13 +152,28 @@ impl Deployment<'_> {
             let group = groups.find(|(_, nodes)| nodes.contains(&self.first_node.0));
             name += &format!("({})", group.map_or(first_class, |(class, _)| class));
         }
-        Identity {
+        let nodes = self.scenario.nodes;
+        let protocol_text = &self.scenario.protocol_text;
+        let setting = |name: &&str| match *name {
+            "nodes" => (name.to_string(), Some(nodes.to_string())),
+            _ => (name.to_string(), format::setting_value(protocol_text, name)),
+        };
+        let mut identity = Identity {
             cluster: self.cluster.clone(),
             protocol: name,
             links: self.scenario.links.name(),
-            settings: self.scenario.protocol_text.clone(),
-            disk_settings: protocol.entry.info.disk_settings,
+            settings: protocol_text.clone(),
+            disk_settings: protocol.entry.info.disk_settings.iter().map(setting).collect(),
+            find_setting: format::setting_value,
+            disk_shape: (protocol.entry.disk_shape)(),
+        };
+        if protocol.entry.has_disk && protocol.programs().next().is_none() {
+            let runner = run::unchecked_runner(self.scenario, InstanceConfig::all_nodes(nodes, 0));
+            for entry in runner.nodes().layers(self.first_node) {
+                identity.add_layer(entry.layer, nodes);
+            }
         }
+        identity
     }
 
     /// Binds the sockets, opens the database, calls `begin` to get the start conditions, and runs

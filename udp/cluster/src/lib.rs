@@ -25,6 +25,7 @@ mod processes;
 mod recordings;
 mod run;
 mod supervisor;
+mod traffic;
 
 pub use check::{CheckOptions, CheckedRun, check_recordings, simulate};
 pub use child::run_child;

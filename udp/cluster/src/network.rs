@@ -1,6 +1,6 @@
 //! The evidence about the real network in the recordings of a run.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use engine::sim::Packet;
 use kernel::id::NodeId;
@@ -35,6 +35,8 @@ pub(crate) struct NetworkFaults {
     pub(crate) possible: Vec<RealFault>,
     /// A note for each outage of one channel, in the order of their starts.
     pub(crate) notes: Vec<Note>,
+    /// The senders and the receivers of all messages.
+    pub(crate) communicating: BTreeSet<NodeId>,
     pub(crate) lost: Vec<SimTime>,
     pub(crate) lost_to_crashes: Vec<SimTime>,
 }
@@ -95,6 +97,7 @@ impl<'a> Network<'a> {
             noise.add(channel, |gap| self.host_drops(sender, receiver, gap));
         }
         for (&(sender, receiver), channel) in &self.channels {
+            faults.communicating.extend([sender, receiver]);
             faults.lost.extend(&channel.lost);
             faults.lost_to_crashes.extend(&channel.lost_to_crashes);
             let found = channel.outages(noise, |gap| self.host_drops(sender, receiver, gap));

@@ -28,6 +28,7 @@ mod tests;
 
 use std::collections::BTreeSet;
 use std::io;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
@@ -36,6 +37,7 @@ use engine::trace::MODEL_VERSION;
 use kernel::id::NodeId;
 use kernel::port::Ind;
 use kernel::protocol::Node;
+use kernel::shape::Shape;
 use kernel::time::{SimDuration, SimTime};
 use links::Keyring;
 
@@ -50,7 +52,7 @@ use crate::store::{Identity, OpenMode, RunRecord, Store};
 use crate::wire::WireLimits;
 use runner::{NodeRunner, setup};
 
-pub use crate::outbox::MAX_SEND_QUEUE_BYTES;
+pub use crate::send_queue::MAX_SEND_QUEUE_BYTES;
 pub use callback::{Callback, NoCallback};
 pub use error::HostError;
 pub use event_numbers::first_event_number;
@@ -70,7 +72,7 @@ pub const MEMORY_MAX: u64 = 1 << 30;
 pub const DEFAULT_DRAIN_TIMEOUT: SimDuration = SimDuration::from_secs(1);
 
 /// Runs node `me` of a cluster in a dedicated thread, with the protocol that `program` builds. See
-/// [`Host`] for more options.
+/// [`Host`] for more options, such as the state file that a protocol with a disk needs.
 ///
 /// # Errors
 /// Fails if the node cannot start. See [`Host::start`].
@@ -119,12 +121,20 @@ pub struct Host<'a, C = NoCallback> {
     me: NodeId,
     peers: &'a Peers,
     key: Option<SecretKey>,
-    state: Option<(PathBuf, OpenMode)>,
+    storage: Storage,
     name: Option<String>,
     recording: Option<PathBuf>,
     indications_max: usize,
     drain_timeout: SimDuration,
     callback: C,
+}
+
+/// The place of a node's disk.
+#[derive(Debug)]
+enum Storage {
+    Unspecified,
+    Volatile,
+    File(PathBuf, OpenMode),
 }
 
 impl<'a> Host<'a> {
@@ -135,7 +145,7 @@ impl<'a> Host<'a> {
             me,
             peers,
             key: None,
-            state: None,
+            storage: Storage::Unspecified,
             name: None,
             recording: None,
             indications_max: INDICATIONS_MAX,
@@ -155,14 +165,14 @@ impl<'a> Host<'a> {
             me,
             peers,
             key,
-            state,
+            storage,
             name,
             recording,
             indications_max,
             drain_timeout,
             callback: NoCallback,
         } = self;
-        Host { me, peers, key, state, name, recording, indications_max, drain_timeout, callback }
+        Host { me, peers, key, storage, name, recording, indications_max, drain_timeout, callback }
     }
 }
 
@@ -176,13 +186,21 @@ impl<C> Host<'_, C> {
         self
     }
 
-    /// Persists the node's incarnation number and disk writes in the file at `path`.
-    ///
-    /// Without a state file, each start is a first start with an empty disk. The node takes a new
-    /// incarnation number from the wall clock, which delays the start by up to 250 ms.
+    /// Persists the node's incarnation number and disk writes in the file at `path`. A protocol with
+    /// a disk needs this, or [`Host::volatile`].
     #[must_use]
     pub fn state(mut self, path: impl Into<PathBuf>, mode: OpenMode) -> Self {
-        self.state = Some((path.into(), mode));
+        self.storage = Storage::File(path.into(), mode);
+        self
+    }
+
+    /// Keeps the node's disk in memory, so each start is a first start with an empty disk.
+    ///
+    /// A node without a state file takes a new incarnation number from the wall clock, which delays
+    /// the start by up to 250 ms.
+    #[must_use]
+    pub fn volatile(mut self) -> Self {
+        self.storage = Storage::Volatile;
         self
     }
 
@@ -218,13 +236,14 @@ impl<C> Host<'_, C> {
     /// Starts the node. On return, the socket is bound, the state file is open, and the new
     /// incarnation number is durable.
     ///
-    /// The protocol is built in the thread that runs it. A panic stops the node, and
-    /// [`NodeHandle::stop`] reports it.
+    /// A panic of the protocol stops the node, and [`NodeHandle::stop`] reports it.
     ///
     /// # Errors
     /// Fails if the node is not in the peer list, its key is missing or belongs to another node,
     /// its address cannot be bound, its name does not resolve within [`NAME_TIMEOUT`], or the state
-    /// or recording file cannot be used. A state file that does not decode is left unchanged.
+    /// or recording file cannot be used. A state file that the protocol would misread is left
+    /// unchanged. Also fails if the protocol has a disk, without [`Host::state`] or
+    /// [`Host::volatile`].
     pub fn start<P: Node>(
         self,
         program: impl Fn(&NodeContext) -> P + Send + 'static,
@@ -233,13 +252,16 @@ impl<C> Host<'_, C> {
         C: Callback<Ind<P::Offers>>,
     {
         let context = self.node_context()?;
+        if matches!(self.storage, Storage::Unspecified) && size_of::<P::Disk>() > 0 {
+            return Err(HostError::MissingStateFile);
+        }
         // A failure after this point would leave a process without a recording.
         if let Some(path) = self.recording.as_ref().filter(|it| it.exists()) {
             let text = format!("{}: the recording exists; give each start its own", path.display());
             return Err(io::Error::new(io::ErrorKind::AlreadyExists, text).into());
         }
         let sockets = self.bind()?;
-        let (mut store, boot_state) = self.next_incarnation::<P>()?;
+        let (mut store, boot_state) = self.next_incarnation(|| program(&context))?;
         let instance = InstanceConfig {
             disable_network_model: true,
             local_nodes: BTreeSet::from([self.me]),
@@ -342,13 +364,23 @@ impl<C> Host<'_, C> {
 
     /// Opens the node's stable storage, if it has any, and persists its next incarnation number.
     /// Returns the store and the boot state.
-    fn next_incarnation<P: Node>(&self) -> Result<(Option<Store>, BootState), HostError> {
-        let Some((path, mode)) = &self.state else {
+    fn next_incarnation<P: Node>(
+        &self,
+        build: impl FnOnce() -> P,
+    ) -> Result<(Option<Store>, BootState), HostError> {
+        let Storage::File(path, mode) = &self.storage else {
             let incarnation = volatile_incarnation()?;
             return Ok((None, BootState { incarnation, ..BootState::initial(self.me) }));
         };
         let name = self.name.as_deref().unwrap_or(std::any::type_name::<P>());
-        let identity = Identity::hosted(self.peers.cluster(), name);
+        let mut identity = Identity::hosted(self.peers.cluster(), name);
+        identity.disk_shape = Shape::of_disk::<P::Disk>();
+        // The node's thread repeats a panic, and reports it.
+        if let Ok(protocol) = catch_unwind(AssertUnwindSafe(build)) {
+            let nodes = self.peers.nodes();
+            protocol
+                .visit_layers(&P::Disk::default(), &mut |layer| identity.add_layer(layer, nodes));
+        }
         let mut decodes = |state: &BootState| state.disk::<P::Disk>().is_some();
         let mut store = Store::open(path, &identity, &[self.me], *mode, &mut decodes)?;
         let boot_state = store.begin_incarnation(self.me)?;

@@ -17,6 +17,7 @@ mod outbox;
 pub mod peers;
 pub mod platform;
 pub mod recording;
+mod send_queue;
 pub mod sockets;
 pub mod stats;
 pub mod store;

@@ -1,9 +1,8 @@
 //! The send path: merges packets into unicast or multicast messages, encodes them into datagrams,
 //! and queues datagrams while the send buffers are full.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 use std::io;
-use std::net::SocketAddr;
 use std::time::Instant;
 
 use engine::sim::Packet;
@@ -11,12 +10,10 @@ use kernel::id::NodeId;
 
 use crate::address_book::AddressBook;
 use crate::encryption::{self, Outbound, Sessions};
-use crate::sockets::{SendOutcome, Sockets};
+use crate::send_queue::SendQueue;
+use crate::sockets::Sockets;
 use crate::stats::MessageStats;
-use crate::wire::{Cluster, DATAGRAM_MAX, Encoder, Message, Recipients, WireLimits};
-
-/// Maximum size of the send queue, in bytes. Datagrams that do not fit are dropped and counted.
-pub const MAX_SEND_QUEUE_BYTES: usize = 4 << 20;
+use crate::wire::{Cluster, Encoder, Message, Recipients, WireLimits};
 
 /// The destination of a datagram.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -25,15 +22,6 @@ enum Destination {
     Unicast(NodeId),
     /// The multicast group.
     Multicast,
-}
-
-/// A datagram in the send queue.
-#[derive(Debug)]
-struct QueuedDatagram {
-    from: NodeId,
-    /// The address, or `None` for the multicast group.
-    to: Option<SocketAddr>,
-    bytes: Vec<u8>,
 }
 
 /// The outbound messages and the send queue of an event loop.
@@ -50,13 +38,6 @@ pub(crate) struct Outbox {
     /// Encoded datagrams that carry no message.
     datagrams: Vec<Outbound>,
     backlog: SendQueue,
-}
-
-/// The datagrams that are waiting for space in a send buffer.
-#[derive(Default)]
-struct SendQueue {
-    datagrams: VecDeque<QueuedDatagram>,
-    bytes: usize,
 }
 
 impl Outbox {
@@ -86,7 +67,7 @@ impl Outbox {
 
     /// Returns whether any datagram is waiting for space in a send buffer.
     pub(crate) fn has_backlog(&self) -> bool {
-        !self.backlog.datagrams.is_empty()
+        !self.backlog.is_empty()
     }
 
     /// Sets the incarnation number that this node's messages carry from now on.
@@ -262,70 +243,5 @@ impl Outbox {
         }
         self.messages.clear();
         result
-    }
-}
-
-impl SendQueue {
-    fn send_to_each(
-        &mut self,
-        sockets: &mut Sockets,
-        from: NodeId,
-        addresses: &[SocketAddr],
-        bytes: &[u8],
-        stats: &mut MessageStats,
-    ) -> io::Result<()> {
-        addresses.iter().try_for_each(|to| self.send(sockets, from, Some(*to), bytes, stats))
-    }
-
-    /// Sends a datagram, or queues it if the send buffer is full or other datagrams are waiting.
-    fn send(
-        &mut self,
-        sockets: &mut Sockets,
-        from: NodeId,
-        to: Option<SocketAddr>,
-        bytes: &[u8],
-        stats: &mut MessageStats,
-    ) -> io::Result<()> {
-        if self.datagrams.is_empty()
-            && send_datagram(sockets, from, to, bytes)? != SendOutcome::Busy
-        {
-            return Ok(());
-        }
-        if self.bytes + bytes.len() > MAX_SEND_QUEUE_BYTES {
-            stats.queue_full += 1;
-            return Ok(());
-        }
-        self.bytes += bytes.len();
-        stats.queue_bytes_max = stats.queue_bytes_max.max(self.bytes as u64);
-        self.datagrams.push_back(QueuedDatagram { from, to, bytes: bytes.to_vec() });
-        Ok(())
-    }
-
-    /// Sends queued datagrams until a send buffer is full.
-    fn flush(&mut self, sockets: &mut Sockets) -> io::Result<()> {
-        while let Some(QueuedDatagram { from, to, bytes }) = self.datagrams.front() {
-            if send_datagram(sockets, *from, *to, bytes)? == SendOutcome::Busy {
-                break;
-            }
-            self.bytes -= bytes.len();
-            self.datagrams.pop_front();
-        }
-        Ok(())
-    }
-}
-
-fn send_datagram(
-    sockets: &mut Sockets,
-    from: NodeId,
-    to: Option<SocketAddr>,
-    bytes: &[u8],
-) -> io::Result<SendOutcome> {
-    debug_assert!(
-        bytes.len() <= DATAGRAM_MAX,
-        "the encoder should not exceed the maximum datagram size"
-    );
-    match to {
-        Some(to) => sockets.send(from, to, bytes),
-        None => sockets.send_group(from, bytes),
     }
 }

@@ -5,6 +5,7 @@ use std::fmt::{self, Write};
 
 use engine::trace::{Trace, TraceEvent};
 use kernel::id::NodeId;
+use kernel::text::to_cell;
 use kernel::time::SimDuration;
 
 /// The header row.
@@ -22,7 +23,7 @@ pub fn write(out: &mut impl Write, trace: &Trace, event: &TraceEvent) -> fmt::Re
         event.at.as_nanos(),
         (event.node != NodeId::ALL).then_some(event.node.0),
         event.kind.name(),
-        fields.text.map(|text| trace.string(text)),
+        fields.text.map(|text| to_cell(trace.string(text))),
         fields.msg,
         fields.peer.map(|peer| peer.0),
         fields.fault.map(|fault| trace.fault_id(fault)),

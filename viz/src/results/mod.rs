@@ -80,7 +80,10 @@ impl Results {
         let csv_error = |error: csv::Error| ResultsError::InvalidCsv(error.to_string());
         let headers = reader.headers().map_err(csv_error)?;
         let mut columns = Vec::from_iter(headers.iter().map(str::to_owned));
-        let mut rows: Vec<_> = reader.records().collect::<Result<_, _>>().map_err(csv_error)?;
+        let unescape =
+            |row: StringRecord| StringRecord::from_iter(row.iter().map(kernel::text::from_cell));
+        let rows = reader.records().map(|row| row.map(unescape));
+        let mut rows: Vec<_> = rows.collect::<Result<_, _>>().map_err(csv_error)?;
         // Add a 0/1 column whose mean is the pass rate, as in the sweep summary table.
         if let Some(verdict) = columns.iter().position(|column| column == "verdict") {
             columns.push(PASSED.to_owned());

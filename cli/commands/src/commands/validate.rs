@@ -4,10 +4,10 @@ use std::path::PathBuf;
 
 use clap::{Args, ValueEnum};
 use format::{
-    Overrides, Severity, Trust, render_diagnostic, render_diagnostic_json, render_diagnostic_line,
-    validate as check,
+    Overrides, Severity, Trust, read_all_variants, render_diagnostic, render_diagnostic_json,
+    render_diagnostic_line,
 };
-use frontend::console::Console;
+use frontend::console::{Console, sanitize};
 use frontend::error::Error;
 use frontend::exit::Exit;
 use frontend::files::{self, ScenarioFile};
@@ -63,7 +63,13 @@ pub fn validate(
         };
         let mut sources = format::library_sources(registry);
         let file = sources.add_with_trust(path.display().to_string(), text, received);
-        for diagnostic in check(&sources, file, &Overrides::default(), registry.entries()) {
+        let read = read_all_variants(&sources, file, &Overrides::default(), registry.entries());
+        if args.message == MessageFormat::Human {
+            for summary in &read.file_summaries {
+                out.print(format_args!("{}: {summary}\n", sanitize(&path.display().to_string())));
+            }
+        }
+        for diagnostic in read.diagnostics {
             match diagnostic.severity {
                 Severity::Error => errors += 1,
                 Severity::Warning => warnings += 1,

@@ -455,13 +455,21 @@ fn forward_until(
     }
 }
 
-/// Forwards traffic until the nodes have read every datagram that was sent to them so far.
-fn forward_until_read(attacker: &mut Attacker, nodes: &mut [Node; 2]) {
+/// Forwards traffic until the nodes have read every datagram that was sent to them so far, and their
+/// responses have arrived. A node reads a datagram before it responds, and a response can wait in a
+/// socket of the path, so only a later report shows that none is left for the next phase.
+fn forward_until_answered(attacker: &mut Attacker, nodes: &mut [Node; 2]) {
     let sent = [0, 1].map(|node: usize| attacker.sent[node].datagrams);
     forward_until("waiting for reads", attacker, nodes, |now, node| {
         let read = number_at(now, "/counts/sockets/received");
         read + number_at(now, "/counts/kernel_drops") >= sent[node]
     });
+    let time = |node: &Node| node.metrics().map_or(0, |now| number_at(&now, "/at_ns"));
+    let read_at = nodes.each_ref().map(time);
+    forward_until("waiting for responses", attacker, nodes, |now, node| {
+        number_at(now, "/at_ns") > read_at[node]
+    });
+    while attacker.forward() > 0 {}
 }
 
 /// Attacks idle nodes. Returns the number of hostile bytes, and the number of bytes that the nodes
@@ -482,7 +490,7 @@ fn attack_idle_nodes(
     loop {
         let before = (timers(nodes), attacker.hostile_bytes, attacker.forwarded_bytes);
         attack(attacker);
-        forward_until_read(attacker, nodes);
+        forward_until_answered(attacker, nodes);
         if timers(nodes) == before.0 {
             return (attacker.hostile_bytes - before.1, attacker.forwarded_bytes - before.2);
         }
@@ -552,7 +560,7 @@ fn assert_withstands_attack(count: u64) {
     forward_until("waiting for all deliveries", &mut attacker, &mut nodes, |now, _| {
         number_at(now, "/indications") >= count
     });
-    forward_until_read(&mut attacker, &mut nodes);
+    forward_until_answered(&mut attacker, &mut nodes);
 
     // Replay datagrams to idle nodes. Their responses go only to each other and are no larger than
     // the replayed traffic.

@@ -10,7 +10,7 @@ use udp::store::{Identity, OpenMode, Store};
 
 use super::specimens::{Project, extract};
 use crate::prerequisites::has_python;
-use crate::udp::workspace::loopback_peers;
+use crate::udp::workspace::{loopback_peers, parallel_map};
 
 const OTHER_PROTOCOL: &str = r#"Scenario(name: "other", nodes: 1, protocol: EagerMulticast)"#;
 
@@ -69,6 +69,87 @@ fn service_log_belongs_to_its_table() {
         assert_refused(&project, &format!("{alone}=Off"), "misread with no `table`");
         let other_ttl = format!("{alone}.ttl=1h --start-time 1h --set stop.at=2h");
         project.run_node(&other_ttl, "", "applied as effect 2");
+    }
+}
+
+/// The protocols with a disk. Each has the changes that would misread it, and one that is harmless.
+const DISK_SETTINGS: &[(&str, &[&str], &str)] = &[
+    ("Raft", &["protocol.members=1", "nodes=7"], "nodes=7 --set protocol.members=6"),
+    ("Paxos", &["nodes=7"], "seed=2"),
+    ("TwoPhaseCommit", &["protocol.coordinator=1", "nodes=7"], "protocol.timeout=3s"),
+    ("ThreePhaseCommit", &["protocol.coordinator=1", "nodes=7"], "protocol.timeout=3s"),
+    ("QuorumRegister", &["protocol.read=3", "protocol.write=3", "nodes=7"], "protocol.read=4"),
+    ("ReplicatedService", &["protocol.servers=5"], "nodes=7"),
+    ("RetryRpc", &["protocol.tiers=[1,1]"], "protocol.retries=9"),
+    ("Saga", &["protocol.services=3"], "nodes=7"),
+    ("Queue", &["protocol.consumers=2", "protocol.durability=AtReplica"], "protocol.prefetch=3"),
+    (
+        "PartitionedLog",
+        &["protocol.partitions=5", "protocol.partitioner=RoundRobin", "protocol.counts=true"],
+        "protocol.batch=3",
+    ),
+    ("InSyncReplicas", &["protocol.brokers=2", "protocol.partitions=5"], "protocol.batch=3"),
+    ("QuorumLog", &["protocol.brokers=2", "protocol.consumers=2"], "protocol.batch=3"),
+    (
+        r#"Services(services: {"db": (store: Database(), on: {"get": [Read]})})"#,
+        &["protocol.services.db.sharding=Modulo"],
+        "protocol.services.db.cores=2",
+    ),
+];
+
+#[test]
+fn a_database_belongs_to_the_settings_that_give_it_its_meaning() {
+    parallel_map(DISK_SETTINGS, |(protocol, harmful, harmless)| {
+        let directory = crate::common::temp_dir();
+        let project = Project(directory.path().to_owned());
+        let nodes = if protocol.starts_with("Services") { 2 } else { 6 };
+        project.write("s.ron", &format!(r#"(name: "s", nodes: {nodes}, protocol: {protocol})"#));
+        let set_peers = |change: &str| {
+            let nodes = if change.starts_with("nodes=7") { 7 } else { nodes };
+            project.write("peers.ron", &loopback_peers("demo", nodes));
+        };
+        let node = "udp node s.ron --peers peers.ron --id 0 -o node --set stop.at=1ms";
+        set_peers("");
+        project.run(0, &format!("{node} --fresh --start-time 0s"));
+        for change in *harmful {
+            set_peers(change);
+            assert_refused(&project, &format!("s.ron --set {change}"), "would be misread with");
+        }
+        set_peers(harmless);
+        project.run(0, &format!("{node} --start-time 1h --set {harmless}"));
+    });
+}
+
+/// The database of an earlier release states only the text of its settings.
+#[test]
+fn an_old_log_gains_its_members() {
+    let release = extract("8ed3540d");
+    let project = Project(release.path().join("udp-node-rust"));
+    project.run_node("raft.ron --start-time 1h", "", r#""command":"b""#);
+    project.write("peers.ron", &loopback_peers("demo", 3));
+    assert_refused(&project, "raft.ron --set nodes=3", "with `members: 1`, and would be misread");
+}
+
+#[test]
+#[cfg(unix)]
+fn a_kill_during_the_first_start_leaves_no_database() {
+    let directory = crate::common::temp_dir();
+    let project = Project(directory.path().to_owned());
+    project.write("s.ron", r#"(name: "s", nodes: 1, protocol: QuorumRegister, stop: (at: 1ms))"#);
+    project.write("peers.ron", &loopback_peers("demo", 1));
+    let node = "udp node s.ron --peers peers.ron --id 0 -o node";
+    // The limit on the size of a file sends a signal that kills the node at that write.
+    for blocks in [0, 1, 8, 64, 512] {
+        let script = format!("ulimit -c 0; ulimit -f {blocks}; exec \"$0\" {node} --fresh");
+        let mut killed = std::process::Command::new("sh");
+        killed.args(["-c", &script, crate::common::PROGRAM]).current_dir(&project.0);
+        if crate::common::output_of(&mut killed).status.success() {
+            break;
+        }
+        let is_whole = project.0.join("node/n0.redb").exists();
+        project.run(0, &format!("{node}{}", if is_whole { "" } else { " --fresh" }));
+        assert!(!project.0.join("node/n0.redb.part").exists());
+        fs::remove_dir_all(project.0.join("node")).expect("the directory should exist");
     }
 }
 

@@ -5,6 +5,7 @@ mod database;
 mod files;
 mod programs;
 mod releases;
+mod round_trips;
 #[cfg(unix)]
 mod signals;
 mod specimens;

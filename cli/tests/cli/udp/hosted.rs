@@ -98,6 +98,97 @@ fn check_link<G: Guarantee, P: Node<Offers = Link<Text, G>>>(
     assert!(outputs.is_some_and(|it| it.ends_with(" 20")), "{protocol}: {report}");
 }
 
+/// Some nodes do nothing, and one only talks to itself, so no message bounds their clocks.
+#[test]
+fn a_deadline_depends_only_on_the_clocks_of_its_own_nodes() {
+    let program = |_: &NodeContext| {
+        IdentityLink::new().over(ReliableLink::<Text>::new(RetransmissionConfig::default()))
+    };
+    let rng = &mut ChaCha8Rng::seed_from_u64(1);
+    for has_loner in [false, true] {
+        let count = rng.random_range(4..7);
+        let mut cluster = Cluster::new(count, false);
+        let mut nodes = Vec::from_iter((0..count).map(|id| cluster.start(id, program)));
+        let pairs = [(0, 1), (2, 2)].into_iter().take(1 + usize::from(has_loner));
+        for (from, to) in pairs {
+            nodes[from]
+                .request(&Transmit { to: Group::One(NodeId(to)), msg: Text::from("m") })
+                .unwrap();
+            next(&mut nodes[to as usize]);
+        }
+        nodes.into_iter().for_each(|node| _ = node.stop().unwrap());
+        let (report, code) = cluster.collect(
+            r#"protocol: ReliableLink, expect: ["eventually reliable_delivery within 60s"]"#,
+        );
+        assert_eq!(code, Some(0), "{report}");
+    }
+}
+
+/// A protocol that only has a disk.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+struct Stores<T>(std::marker::PhantomData<T>);
+
+impl<T: Payload + Default> Protocol for Stores<T> {
+    type Offers = Link<Text, FairLoss>;
+    type Needs = Link<Text, FairLoss>;
+    type Timer = Never;
+    type Disk = Persisted<T>;
+
+    fn on(&mut self, _: Event<Self>, fx: &mut impl Effects<Self>) {
+        fx.persist(T::default());
+    }
+}
+
+#[test]
+fn a_state_file_refuses_a_protocol_that_would_misread_it() {
+    #[payload]
+    #[derive(Default)]
+    struct Vote {
+        term: u32,
+        candidate: u32,
+    }
+    #[payload]
+    #[derive(Default)]
+    struct Candidate(u32);
+    #[payload]
+    #[derive(Default)]
+    struct Renamed {
+        round: u64,
+        candidate: Candidate,
+    }
+    #[payload]
+    #[derive(Default)]
+    struct Reordered {
+        candidate: u32,
+        term: u32,
+    }
+    let cluster = Cluster::new(3, false);
+    let host = |name: &str| {
+        let state = cluster.path(name);
+        let mode = if state.exists() { OpenMode::Existing } else { OpenMode::Fresh };
+        Host::new(NodeId(0), &cluster.peers).protocol_name(name).state(state, mode)
+    };
+    host("vote").start(|_| Stores::<Vote>::default()).unwrap().stop().unwrap();
+    host("vote").start(|_| Stores::<Renamed>::default()).unwrap().stop().unwrap();
+    let before = fs::read(cluster.path("vote")).unwrap();
+    let error = host("vote").start(|_| Stores::<Reordered>::default()).unwrap_err().to_string();
+    assert!(error.contains("`write.candidate` has moved from position 1 to 0"), "{error}");
+    assert!(before == fs::read(cluster.path("vote")).unwrap());
+
+    let raft = |context: &NodeContext| {
+        stormglass::settings::parse::<RaftSettings>(3, "").unwrap().layers(context.me)
+    };
+    host("raft").start(raft).unwrap().stop().unwrap();
+    let larger = Cluster::new(5, false);
+    let moved = Host::new(NodeId(0), &larger.peers).protocol_name("raft");
+    let error = moved.state(cluster.path("raft"), OpenMode::Existing).start(raft).unwrap_err();
+    assert!(error.to_string().contains("misread with `members: 5`"), "{error}");
+
+    let error = stormglass::udp::host(NodeId(0), &cluster.peers, raft).unwrap_err();
+    assert!(error.to_string().contains("`Host::volatile`"), "{error}");
+    Host::new(NodeId(0), &cluster.peers).volatile().start(raft).unwrap().stop().unwrap();
+}
+
 #[test]
 fn every_reliable_link_is_collected() {
     fn config() -> RetransmissionConfig {

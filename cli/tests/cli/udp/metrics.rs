@@ -112,3 +112,43 @@ fn a_cost_per_request_never_includes_endless_traffic() {
         }
     }
 }
+
+/// In a burst, messages share datagrams, which only a real run knows.
+#[test]
+fn the_metric_bytes_agrees_with_the_datagrams() {
+    let multicasts = |protocol: &str, schedule: &str| {
+        format!(r#"protocol: {protocol}, workload: [({schedule}, node: All, do: Multicast("m"))]"#)
+    };
+    let spaced = "at: 1ms, every: 30ms, count: 3";
+    let cases = [
+        (multicasts("CausalMulticast(over: BestEffort)", spaced), 12, true),
+        (multicasts("BestEffortMulticast", spaced), 3, true),
+        (multicasts("BestEffortMulticast", &format!("{spaced}, size: 5000B")), 3, true),
+        (
+            multicasts("BestEffortMulticast, links: Encrypted", "at: 1ms, every: 5ms, count: 40"),
+            2,
+            false,
+        ),
+        (multicasts("EagerMulticast", "at: 1ms, every: 1us, count: 50"), 4, false),
+    ];
+    for (fields, nodes, has_separate_datagrams) in cases {
+        let workspace = TestWorkspace::new();
+        workspace.write("s.ron", &format!(r#"(name: "s", nodes: {nodes}, {fields})"#));
+        let per_message = |run: &Value| {
+            run["metrics"]["bytes"].as_f64().unwrap() / run["metrics"]["messages"].as_f64().unwrap()
+        };
+        let simulated = per_message(&workspace.run(&["run", "s.ron", "--json"]).first_run());
+        let real = workspace.run(&["udp", "run", "s.ron", "--json"]).first_run();
+        let counters = std::fs::read_to_string(workspace.latest_path("all.metrics.jsonl")).unwrap();
+        let last: Value = serde_json::from_str(counters.lines().last().unwrap()).unwrap();
+        let sent = last["counts"]["sockets"]["bytes_sent"].as_f64().unwrap();
+        let ratio = real["metrics"]["bytes"].as_f64().unwrap() / sent;
+        assert!((ratio - 1.0).abs() <= 0.1, "{fields}: {ratio}");
+        let counted = simulated * last["counts"]["messages"]["sent"].as_f64().unwrap();
+        let datagrams = last["counts"]["sockets"]["sent"].as_f64().unwrap();
+        // A busy host also merges messages.
+        let is_separate = has_separate_datagrams
+            && datagrams >= 0.9 * last["counts"]["messages"]["sent"].as_f64().unwrap();
+        assert!(!is_separate || (counted / sent - 1.0).abs() <= 0.1, "{fields}: {counted}, {sent}");
+    }
+}

@@ -264,15 +264,18 @@ fn a_kill_after_the_deadline_excuses_nothing() {
 /// A terminal that closes can send SIGHUP twice.
 #[test]
 fn a_hangup_is_a_stop() {
-    let workspace = workspace(&MULTICASTS.replace("nodes: 2", "nodes: 1"), 1);
-    let node = start(&workspace, 0, "--fresh");
-    wait_for_progress(&workspace, 0);
-    // The tests may run under `nohup`.
-    let signal = if udp::platform::ignores_hangup() { Signal::TERM } else { Signal::HUP };
-    node.signal(signal);
-    assert_eq!(node.wait(COMMAND_TIMEOUT).code, Some(143));
-    let run = workspace.run(&["udp", "collect", "out", "--json"]).first_run();
-    assert!(run["notes"].to_string().contains("n0 was stopped"), "{run}");
+    for workspace in [TestWorkspace::new(), TestWorkspace::portable()] {
+        workspace.write("faults.ron", &MULTICASTS.replace("nodes: 2", "nodes: 1"));
+        workspace.write("peers.ron", &loopback_peers("faults", 1));
+        let node = start(&workspace, 0, "--fresh");
+        wait_for_progress(&workspace, 0);
+        // The tests may run under `nohup`.
+        let signal = if udp::platform::ignores_hangup() { Signal::TERM } else { Signal::HUP };
+        node.signal(signal);
+        assert_eq!(node.wait(COMMAND_TIMEOUT).code, Some(143));
+        let run = workspace.run(&["udp", "collect", "out", "--json"]).first_run();
+        assert!(run["notes"].to_string().contains("n0 was stopped"), "{run}");
+    }
 }
 
 /// Cuts a recording before each of its batches with a write, as a kill during that commit would.

@@ -23,6 +23,7 @@ use alloc::collections::BTreeSet;
 use core::marker::PhantomData;
 
 use kernel::prelude::*;
+use kernel::protocol::Hooks;
 use macros::payload;
 
 use super::two_phase::{TransactionLog, TransactionLogRecord};
@@ -139,6 +140,12 @@ impl<Q: AtLeast<Reliable>> Protocol for ThreePhaseCommit<Q> {
     type Needs = Link<ThreePhaseMessage, Q>;
     type Timer = ThreePhaseTimer;
     type Disk = TransactionLog;
+
+    fn hooks() -> Hooks<Self> {
+        Hooks::with_disk_settings(|commit: &Self, nodes| {
+            [("nodes", nodes), ("coordinator", commit.settings.coordinator.0)].into()
+        })
+    }
 
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {
@@ -345,6 +352,7 @@ impl ProtocolSpec for ThreePhaseCommitSettings {
             workload: &[r#"(at: "1ms", node: All, do: Propose(Commit))"#],
             ..Template::LONG_DEADLINE
         },
+        disk_settings: &["coordinator"],
         ..ProtocolInfo::DEFAULT
     };
     type Port = AtomicCommit;

@@ -17,6 +17,7 @@
 use core::marker::PhantomData;
 
 use kernel::prelude::*;
+use kernel::protocol::Hooks;
 use macros::payload;
 use serde::{Deserialize, Serialize};
 
@@ -137,6 +138,12 @@ impl<Q: AtLeast<FairLoss>> Protocol for TwoPhaseCommit<Q> {
     type Needs = Link<TwoPhaseMessage, Q>;
     type Timer = TwoPhaseTimer;
     type Disk = TransactionLog;
+
+    fn hooks() -> Hooks<Self> {
+        Hooks::with_disk_settings(|commit: &Self, nodes| {
+            [("nodes", nodes), ("coordinator", commit.settings.coordinator.0)].into()
+        })
+    }
 
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {
@@ -326,6 +333,7 @@ impl ProtocolSpec for TwoPhaseCommitSettings {
             workload: &[r#"(at: "1ms", node: All, do: Propose(Commit))"#],
             ..Template::LONG_DEADLINE
         },
+        disk_settings: &["coordinator"],
         ..ProtocolInfo::DEFAULT
     };
     type Port = AtomicCommit;

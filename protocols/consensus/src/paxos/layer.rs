@@ -4,6 +4,7 @@ use alloc::collections::BTreeSet;
 use core::marker::PhantomData;
 
 use kernel::prelude::*;
+use kernel::protocol::Hooks;
 use kernel::text::Text;
 
 use super::message::{Ballot, DiskWrite, Message, PersistentState, RetryTimer, Vote};
@@ -102,6 +103,10 @@ impl<V: Payload, Q: AtLeast<Reliable>> Protocol for Paxos<V, Q> {
     type Needs = Link<Message<V>, Q>;
     type Timer = RetryTimer;
     type Disk = PersistentState<V>;
+
+    fn hooks() -> Hooks<Self> {
+        Hooks::with_disk_settings(|_, nodes| [("nodes", nodes)].into())
+    }
 
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {

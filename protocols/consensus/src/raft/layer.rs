@@ -4,7 +4,7 @@ use alloc::vec::Vec;
 
 use kernel::invariant::Invariant;
 use kernel::prelude::*;
-use kernel::protocol::StateSummary;
+use kernel::protocol::{Hooks, StateSummary};
 
 use super::election::ElectionCause;
 use super::invariants::invariants;
@@ -19,6 +19,12 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Protocol for Raft<C, Q> {
     type Needs = Link<Message<C>, Q>;
     type Timer = Timer;
     type Disk = PersistentState<C>;
+
+    fn hooks() -> Hooks<Self> {
+        Hooks::with_disk_settings(|raft: &Self, nodes| {
+            [("members", raft.settings.members.unwrap_or(nodes))].into()
+        })
+    }
 
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {

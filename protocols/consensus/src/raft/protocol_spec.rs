@@ -45,6 +45,7 @@ impl ProtocolSpec for RaftSettings {
             workload: &[r#"(at: "1s", every: "30ms", count: 10, node: 0, do: Append("hello"))"#],
             ..Template::LONG_DEADLINE
         },
+        disk_settings: &["members"],
         ..ProtocolInfo::DEFAULT
     };
     type Port = ReplicatedLog<Text>;

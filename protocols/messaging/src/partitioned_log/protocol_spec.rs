@@ -52,6 +52,15 @@ impl ProtocolSpec for PartitionedLogSettings {
             parameters: "commit: WithResult, in_flight: 1, session: \"3s\"",
             ..Template::LONG_DEADLINE
         },
+        disk_settings: &[
+            "consumers",
+            "groups",
+            "pipeline",
+            "partitions",
+            "partitioner",
+            "commit",
+            "counts",
+        ],
         ..ProtocolInfo::DEFAULT
     };
     type Port = MessagingCluster<Messaging>;

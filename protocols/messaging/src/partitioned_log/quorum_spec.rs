@@ -52,6 +52,16 @@ impl ProtocolSpec for QuorumLogSettings {
             parameters: "commit: WithResult, in_flight: 1, session: \"3s\"",
             ..Template::LONG_DEADLINE
         },
+        disk_settings: &[
+            "brokers",
+            "consumers",
+            "groups",
+            "pipeline",
+            "partitions",
+            "partitioner",
+            "commit",
+            "counts",
+        ],
         ..ProtocolInfo::DEFAULT
     };
     type Port = MessagingCluster<Messaging>;

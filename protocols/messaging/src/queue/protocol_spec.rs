@@ -197,6 +197,7 @@ impl ProtocolSpec for QueueSettings {
             parameters: "order: ByKey, in_flight: 1, visibility: \"1s\", inbox: true",
             ..Template::LONG_DEADLINE
         },
+        disk_settings: &["consumers", "queues.name", "durability", "idempotency_store"],
         ..ProtocolInfo::DEFAULT
     };
     type Port = MessagingCluster<Messaging>;

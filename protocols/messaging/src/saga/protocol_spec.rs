@@ -47,6 +47,7 @@ impl ProtocolSpec for SagaSettings {
             "steps that a service has executed and not compensated",
         )],
         template: Template::LONG_DEADLINE,
+        disk_settings: &["services"],
         ..ProtocolInfo::DEFAULT
     };
     type Port = SagaCluster;

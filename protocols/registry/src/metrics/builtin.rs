@@ -240,7 +240,7 @@ pub const BUILTIN_METRICS: &[BuiltinMetric] = &[
         ..traffic_metric(
             "bytes",
             |run| Some(run.counters.bytes.into()),
-            "bytes sent to other nodes, in the canonical encoding",
+            "bytes sent to other nodes, with the encoding and framing of UDP runs",
         )
     },
     BuiltinMetric {

@@ -64,7 +64,7 @@ impl ProtocolSpec for ReplicatedServiceSettings {
         layers: &["Client or Replica", "Raft beside IdentityLink"],
         fault_model: FaultModel::CrashRecovery,
         // A restarted server applies its log again, and must reject the same calls.
-        disk_settings: &["table"],
+        disk_settings: &["servers", "table"],
         // A paused client cannot end a call at its deadline.
         fault_free_only: &["deadline_respected"],
         // `no_lost_call` holds only while the client keeps retrying.

@@ -23,6 +23,7 @@ use core::marker::PhantomData;
 
 use consensus::replicated_log::{LogIndication, LogRequest, ReplicatedLog};
 use kernel::prelude::*;
+use kernel::protocol::Hooks;
 use kernel::wire;
 use rpc::{
     CallResult, CallStatus, CommitRecord, DedupRetention, EffectNumber, Executed, ExpiryCutoff,
@@ -89,6 +90,12 @@ impl<S: Service, Q: AtLeast<FairLoss>> Protocol for ReplicatedServer<S, Q> {
         EitherPort<ReplicatedLog<CommitRecord<S::Request>>, Link<Message<S::Request, S::Reply>, Q>>;
     type Timer = Never;
     type Disk = ();
+
+    fn hooks() -> Hooks<Self> {
+        Hooks::with_disk_settings(|server: &Self, _| {
+            server.retention.iter().map(|retention| ("table", retention.max_per_client)).collect()
+        })
+    }
 
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {

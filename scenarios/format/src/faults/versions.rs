@@ -15,6 +15,7 @@ use registry::{ConfiguredProtocol, NodeKind};
 
 use crate::faults::triggers::{TriggerSpec, start_time};
 use crate::faults::upgrade::{Rollout, SettingChanges};
+use crate::setting_value;
 use crate::syntax::diagnostic::{Code, Diagnostic, Severity};
 use crate::syntax::fields::{FieldType, Fields};
 use crate::syntax::overrides::{RelativeOverride, Segment, path_segments};
@@ -365,7 +366,9 @@ impl VersionReader<'_> {
         settings: &RonValue,
     ) -> Option<String> {
         let initial = &self.versions[0];
-        let differs = |name: &&&str| settings.find_all(name) != initial.settings.find_all(name);
+        let [text, initial_text] = [settings, &initial.settings].map(RonValue::to_line);
+        let differs =
+            |name: &&&str| setting_value(&text, name) != setting_value(&initial_text, name);
         let info = &initial.protocol.entry.info;
         let setting = info.fixed_settings.iter().chain(info.disk_settings).find(differs);
         let is_same_protocol = protocol.entry.info.name == info.name;

@@ -3,10 +3,12 @@
 
 use std::collections::BTreeMap;
 
+use kernel::summary::pluralize;
 use kernel::time::SimDuration;
 use serde::ser::SerializeStruct;
 use serde::{Serialize, Serializer};
 
+use crate::heading::{Direction, Heading};
 use crate::overlay::duration_from_nanos;
 use crate::syntax::diagnostic::{Code, Diagnostic};
 use crate::syntax::fields::Fields;
@@ -15,20 +17,20 @@ use crate::syntax::file_form::file;
 use crate::syntax::forms::{Form, list};
 use crate::syntax::message_text::sanitize_input;
 use crate::syntax::scalars::{flag, positive_time, text};
-use crate::syntax::serialize::{OptionalFields, unless};
-use crate::table::{LineError, Table, decimal_comma_error, find_delimiter};
-
-const DEFAULT_UNIT: SimDuration = SimDuration::from_millis(1);
+use crate::syntax::serialize::OptionalFields;
+use crate::table::{LineError, Table, decimal_comma_error, find_case_twins, find_delimiter};
 
 /// Parses the regions and the placement of nodes in them. Returns `None` after reporting an error.
 pub(crate) fn parse_regions(f: &mut Fields<'_>) -> Option<Regions> {
     let doc = "CSV file with the latencies between regions, relative to the scenario file. Without \
         a header, regions are named after the row labels or numbered from 0.";
     let table = f.field("matrix", file(), doc);
-    let doc = "Treat the values as round-trip times";
-    let round_trip = f.field("round_trip", flag().or(false), doc);
-    let doc = "Unit of plain numbers in the matrix. A cell may specify a different unit.";
-    let unit = f.field("unit", positive_time().or(DEFAULT_UNIT), doc);
+    let doc = "Treat the values as round-trip times. Default: only if the title or the first cell \
+        states that, as `rtt` does.";
+    let round_trip = f.optional("round_trip", flag(), doc);
+    let doc = "Unit of plain numbers in the matrix. A cell may specify a different unit. Default: that \
+        of the title or the first cell, as in `latency_us`, or else 1ms.";
+    let unit = f.optional("unit", positive_time(), doc);
     let doc = "Region of each node in order, repeated as needed. By default, nodes are assigned \
         round-robin to all regions.";
     let placement = f.optional("of", list(text().spanned()), doc).map(|names| {
@@ -42,7 +44,10 @@ pub(crate) fn parse_regions(f: &mut Fields<'_>) -> Option<Regions> {
     let is_used = |name: &str| {
         placement.iter().all(|names| names.is_empty() || names.iter().any(|(_, used)| used == name))
     };
-    let (names, delays) = match parse_matrix(&table.text, unit, round_trip, is_used) {
+    let direction = round_trip
+        .map(|is_round_trip| if is_round_trip { Direction::RoundTrip } else { Direction::OneWay });
+    let stated = Heading { unit, direction };
+    let Matrix { names, delays, format } = match parse_matrix(&table.text, stated, is_used) {
         Ok(parsed) => parsed,
         Err((line, error)) => {
             let title = format!("`{}`, line {line}: {error}", sanitize_input(path));
@@ -85,6 +90,12 @@ pub(crate) fn parse_regions(f: &mut Fields<'_>) -> Option<Regions> {
         f.report(error.label("fill in this cell, or use `of` to place the nodes in other regions"));
         return None;
     }
+    f.cx.file_summaries.borrow_mut().push(format!(
+        "network.regions: {}; {}; plain numbers in units of {}",
+        pluralize(names.len() as u64, "region"),
+        format.direction.describe(),
+        format.unit
+    ));
     let delays = delays.into_iter().map(Option::unwrap_or_default).collect();
     let has_placement = placement.is_some();
     Some(Regions {
@@ -98,8 +109,59 @@ pub(crate) fn parse_regions(f: &mut Fields<'_>) -> Option<Regions> {
     })
 }
 
-/// The region names, and the latencies in row-major order. An empty cell is `None`.
-type Matrix = (Vec<String>, Vec<Option<SimDuration>>);
+#[derive(Debug)]
+struct Matrix {
+    names: Vec<String>,
+    /// The latencies in row-major order. An empty cell is `None`.
+    delays: Vec<Option<SimDuration>>,
+    format: CellFormat,
+}
+
+/// The meaning of the cells of a matrix.
+#[derive(Clone, Copy, Debug)]
+struct CellFormat {
+    unit: SimDuration,
+    direction: Direction,
+}
+
+impl CellFormat {
+    const DEFAULT: CellFormat =
+        CellFormat { unit: SimDuration::from_millis(1), direction: Direction::OneWay };
+
+    /// Combines what the scenario states with the title and the first cell of the matrix.
+    fn of(stated: Heading, headings: &[(u32, String)]) -> Result<CellFormat, LineError> {
+        let Heading { mut unit, mut direction } = stated;
+        for (line, text) in headings {
+            let own = Heading::parse(text).map_err(|message| (*line, message))?;
+            let field = if own.unit.is_some_and(|own| *unit.get_or_insert(own) != own) {
+                "unit"
+            } else if own.direction.is_some_and(|own| *direction.get_or_insert(own) != own) {
+                "round_trip"
+            } else {
+                continue;
+            };
+            let text = sanitize_input(text);
+            return Err((
+                *line,
+                format!("`{text}` contradicts `{field}` or the title; change one of them"),
+            ));
+        }
+        let default = CellFormat::DEFAULT;
+        Ok(CellFormat {
+            unit: unit.unwrap_or(default.unit),
+            direction: direction.unwrap_or(default.direction),
+        })
+    }
+
+    #[expect(clippy::cast_precision_loss, reason = "a unit is far below 2^53 ns")]
+    fn parse(self, cell: &str) -> Option<SimDuration> {
+        let nanos = match cell.parse::<SimDuration>() {
+            Ok(span) => span.as_nanos() as f64,
+            Err(_) => cell.parse::<f64>().ok()? * self.unit.as_nanos() as f64,
+        };
+        duration_from_nanos(nanos / f64::from(self.direction.delays()))
+    }
+}
 
 /// Parses a latency table.
 ///
@@ -107,18 +169,18 @@ type Matrix = (Vec<String>, Vec<Option<SimDuration>>);
 /// be invalid.
 fn parse_matrix(
     text: &str,
-    unit: SimDuration,
-    round_trip: bool,
+    stated: Heading,
     is_used: impl Fn(&str) -> bool,
 ) -> Result<Matrix, LineError> {
     let text = input::normalized(text);
     let table = Table::read(&text, find_delimiter(text.lines()).unwrap_or(','))?;
-    let is_latency =
-        |cell: &str| cell.is_empty() || parse_latency(cell, unit, round_trip).is_some();
+    let is_latency = |cell: &str| cell.is_empty() || CellFormat::DEFAULT.parse(cell).is_some();
     for (line, cells) in table.rows() {
         cells.into_iter().find_map(decimal_comma_error).map_or(Ok(()), |it| Err((line, it)))?;
     }
     let titles = count_titles(&table, is_latency);
+    let mut headings =
+        Vec::from_iter(table.rows().take(titles).map(|(line, cells)| (line, cells.join(" "))));
     let table = table.body(titles);
     let mut rows = Vec::from_iter(table.rows());
     let Some((first_line, first)) = rows.first().cloned() else {
@@ -129,7 +191,7 @@ fn parse_matrix(
     // Region names can be numbers, so a header can look like a row of latencies. Such a header is
     // recognized because it repeats the row labels in the first column.
     let repeats_labels = !labels.is_empty() && first[1..].iter().eq(labels.iter());
-    let starts_with_latency = parse_latency(first[0], unit, round_trip).is_some();
+    let starts_with_latency = CellFormat::DEFAULT.parse(first[0]).is_some();
     let has_header =
         !first[1..].iter().all(|cell| is_latency(cell)) || repeats_labels && !starts_with_latency;
     let has_empty_diagonal = (0..)
@@ -139,6 +201,8 @@ fn parse_matrix(
         let error = "this row could be a header or latencies; write 0 on the diagonal";
         return Err((first_line, error.to_owned()));
     }
+    headings.extend(has_header.then(|| (first_line, first[0].to_owned())));
+    let format = CellFormat::of(stated, &headings)?;
     let has_labels = has_header || first.len() == rows.len() + 1;
     let names: Vec<String> = if has_header {
         rows.remove(0);
@@ -155,6 +219,9 @@ fn parse_matrix(
     let indexes: BTreeMap<&str, usize> = names.iter().map(String::as_str).zip(0..).collect();
     if indexes.len() < names.len() {
         return Err((first_line, "two regions have the same name".to_owned()));
+    }
+    if let Some(twins) = find_case_twins(&names) {
+        return Err((first_line, format!("{twins}; give each region one name")));
     }
     // Allocate each row only when it is read. A small file with a wide header would otherwise
     // allocate a huge matrix.
@@ -181,13 +248,17 @@ fn parse_matrix(
             return Err((*line, format!("region `{}` has two rows", sanitize_input(&names[from]))));
         }
         for (cell, to) in cells.iter().zip(&names) {
-            if !is_latency(cell) && is_used(&names[from]) && is_used(to) {
+            if !cell.is_empty()
+                && format.parse(cell).is_none()
+                && is_used(&names[from])
+                && is_used(to)
+            {
                 return Err((
                     *line,
                     format!("`{}` is not a non-negative duration", sanitize_input(cell)),
                 ));
             }
-            delays[from].push(parse_latency(cell, unit, round_trip));
+            delays[from].push(format.parse(cell));
         }
     }
     let is_missing = |index: &usize| delays[*index].is_empty() && is_used(&names[*index]);
@@ -199,7 +270,8 @@ fn parse_matrix(
     let kept: Vec<usize> = (0..names.len()).filter(|index| !delays[*index].is_empty()).collect();
     let delays = &delays;
     let cells = kept.iter().flat_map(|from| kept.iter().map(move |to| delays[*from][*to]));
-    Ok((kept.iter().map(|index| names[*index].clone()).collect(), cells.collect()))
+    let names = kept.iter().map(|index| names[*index].clone()).collect();
+    Ok(Matrix { names, delays: cells.collect(), format })
 }
 
 /// Counts the rows above the table. Each has text, but too few cells for a header.
@@ -217,15 +289,6 @@ fn count_titles(table: &Table, is_latency: impl Fn(&str) -> bool) -> usize {
     table.rows().take_while(|(_, cells)| is_title(cells)).count()
 }
 
-#[expect(clippy::cast_precision_loss, reason = "a unit is far below 2^53 ns")]
-fn parse_latency(cell: &str, unit: SimDuration, round_trip: bool) -> Option<SimDuration> {
-    let nanos = match cell.parse::<SimDuration>() {
-        Ok(span) => span.as_nanos() as f64,
-        Err(_) => cell.parse::<f64>().ok()? * unit.as_nanos() as f64,
-    };
-    duration_from_nanos(if round_trip { nanos / 2.0 } else { nanos })
-}
-
 /// A set of regions and the latencies between them.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Regions {
@@ -237,8 +300,8 @@ pub struct Regions {
     pub node_regions: Vec<u32>,
     /// The file from which the names and the delays were read.
     pub(crate) matrix: FileReference,
-    round_trip: bool,
-    unit: SimDuration,
+    round_trip: Option<bool>,
+    unit: Option<SimDuration>,
     /// Whether `of` lists the regions. If so, the rest of the matrix may be incomplete.
     has_placement: bool,
 }
@@ -261,8 +324,8 @@ impl Serialize for Regions {
             self;
         let mut out = serializer.serialize_struct("Regions", 1)?;
         out.serialize_field("matrix", &matrix.source_path)?;
-        out.optional("round_trip", unless(false, *round_trip))?;
-        out.optional("unit", unless(DEFAULT_UNIT, *unit))?;
+        out.optional("round_trip", round_trip.filter(|is_round_trip| *is_round_trip))?;
+        out.optional("unit", unit.filter(|unit| *unit != CellFormat::DEFAULT.unit))?;
         if *has_placement {
             out.list("of", node_regions.iter().map(|it| &names[*it as usize]))?;
         }
@@ -278,17 +341,15 @@ mod tests {
     fn parses_latency_matrix() {
         let text = ",a,b\na,0.4,92.1\nb,91.8,1s\n";
         let us = SimDuration::from_micros;
-        let (names, delays) =
-            parse_matrix(text, SimDuration::from_millis(1), true, |_| true).unwrap();
+        let round_trips = Heading { unit: None, direction: Some(Direction::RoundTrip) };
+        let Matrix { names, delays, .. } = parse_matrix(text, round_trips, |_| true).unwrap();
         assert_eq!(names, ["a", "b"]);
         assert_eq!(delays, [us(200), us(46_050), us(45_900), us(500_000)].map(Some));
-        let parse_error =
-            |text| parse_matrix(text, SimDuration::from_millis(1), false, |_| true).unwrap_err();
+        let parse_error = |text| parse_matrix(text, Heading::default(), |_| true).unwrap_err();
         assert_eq!(parse_error(",a,b\na,1,2"), (2, "the row for `b` is missing".to_owned()));
         assert_eq!(parse_error(",a\na,-1"), (2, "`-1` is not a non-negative duration".to_owned()));
         assert_eq!(parse_error(",a,b\na,0,1\na,0,2").0, 3);
-        let names =
-            |text| parse_matrix(text, SimDuration::from_millis(1), false, |_| true).unwrap().0;
+        let names = |text| parse_matrix(text, Heading::default(), |_| true).unwrap().names;
         assert_eq!(names("0,5\n5,0"), ["0", "1"]);
         assert_eq!(names(",7,8\n7,0,5\n8,5,0"), ["7", "8"]);
         assert_eq!(names("x,0,5\ny,5,0"), ["x", "y"]);
@@ -301,15 +362,13 @@ mod tests {
     fn a_wide_header_does_not_allocate_the_matrix() {
         let regions: String = (0..500_000).map(|index| format!(",r{index}")).collect();
         let header = format!("from{regions}");
-        let error =
-            parse_matrix(&header, SimDuration::from_millis(1), false, |_| true).unwrap_err();
+        let error = parse_matrix(&header, Heading::default(), |_| true).unwrap_err();
         assert_eq!(error, (1, "the row for `r0` is missing".to_owned()));
     }
 
     #[test]
     fn a_table_without_regions_is_rejected() {
-        let (line, error) =
-            parse_matrix("\nregions\n", SimDuration::from_millis(1), false, |_| true).unwrap_err();
+        let (line, error) = parse_matrix("\nregions\n", Heading::default(), |_| true).unwrap_err();
         assert_eq!(line, 2);
         assert!(error.starts_with("expected a square table"));
     }

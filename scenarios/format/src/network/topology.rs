@@ -145,6 +145,9 @@ pub(crate) fn build_overlay(
                     f.report(diagnostic.label(label).help(help, Vec::new()));
                 }
                 edge_delays = file.latencies(*per_weight);
+                f.cx.file_summaries
+                    .borrow_mut()
+                    .push(format!("topology: {}", file.describe(&edge_delays)));
                 if edge_delays.is_empty() && !file.weights.is_empty() {
                     let title = "the edge weights are ignored";
                     let diagnostic = Diagnostic::warning(Code::W203, span, title);

@@ -49,6 +49,8 @@ pub struct ReadResult {
     pub variants: Vec<Variant>,
     /// Errors and warnings, sorted by source location.
     pub diagnostics: Vec<Diagnostic>,
+    /// What was read from each graph or matrix, in words.
+    pub file_summaries: Vec<String>,
     /// The files of code that the protocol could not load without a permit. If there are any, there
     /// is no scenario.
     pub unloaded_files: Vec<PathBuf>,
@@ -95,13 +97,29 @@ pub fn validate(
     overrides: &Overrides,
     registry: &[RegistryEntry],
 ) -> Vec<Diagnostic> {
-    let ReadResult { mut diagnostics, variants, .. } =
-        read_variant(sources, file, overrides, registry, None);
-    for variant in &variants {
+    read_all_variants(sources, file, overrides, registry).diagnostics
+}
+
+/// Reads `file`, and adds the diagnostics and the summaries of each of its variants.
+#[must_use]
+pub fn read_all_variants(
+    sources: &Sources,
+    file: SourceId,
+    overrides: &Overrides,
+    registry: &[RegistryEntry],
+) -> ReadResult {
+    let mut result = read_variant(sources, file, overrides, registry, None);
+    let ReadResult { diagnostics, variants, file_summaries, .. } = &mut result;
+    let common_summaries = file_summaries.clone();
+    for variant in &*variants {
         let selected_variant = Some((variant.name.as_str(), variant.span));
-        for diagnostic in
-            read_variant(sources, file, overrides, registry, selected_variant).diagnostics
+        let own = read_variant(sources, file, overrides, registry, selected_variant);
+        for summary in
+            own.file_summaries.iter().filter(|summary| !common_summaries.contains(summary))
         {
+            file_summaries.push(format!("variant `{}`, {summary}", sanitize_input(&variant.name)));
+        }
+        for diagnostic in own.diagnostics {
             let is_duplicate = diagnostics.iter().any(|other| {
                 (other.code, other.span, &other.title)
                     == (diagnostic.code, diagnostic.span, &diagnostic.title)
@@ -114,7 +132,7 @@ pub fn validate(
         }
     }
     diagnostics.sort_by_key(|diagnostic| diagnostic.span);
-    diagnostics
+    result
 }
 
 /// Returns the documentation of every scenario field, including the parameters and operations of
@@ -257,6 +275,7 @@ fn read_once(
         variants,
         diagnostics,
         unloaded_files: cx.unloaded_files.into_inner(),
+        file_summaries: cx.file_summaries.into_inner(),
     }
 }
 

@@ -15,6 +15,7 @@ use crate::syntax::expr::{Value, format_number};
 use crate::syntax::message_text::{join_names, sanitize_input};
 use crate::syntax::range::parse_range;
 use crate::syntax::raw::{Origin, RawRon, ShallowValue};
+use crate::syntax::separators::check_list_separators;
 use crate::syntax::tokens::trimmed_range;
 
 /// Maximum number of values per axis. A larger axis is probably a typo.
@@ -26,6 +27,10 @@ const SYNTAX_NOTE: &str = "valid axes include `[4, 8, 16..=64]`, `0..=7`, `Lin(f
 /// Parses the values of the axis for the parameter `name`. Returns `None` after reporting an error.
 pub(crate) fn parse_values(cx: &Context<'_>, raw: RawRon<'_>, name: &str) -> Option<Vec<Value>> {
     let parser = AxisParser { cx, name };
+    let is_list = raw.origin == Origin::Unquoted || raw.text.starts_with('[');
+    if is_list && let Err(advice) = check_list_separators(raw.text) {
+        return parser.error(raw, "ambiguous comma", &advice, None);
+    }
     let values = match raw.parse_shallow() {
         ShallowValue::Text(_) if raw.origin == Origin::Unquoted => {
             parser.parse_items(&split_unquoted_items(raw))?

@@ -101,12 +101,18 @@ impl SweepAxis {
             Value::Text(text) if !self.is_field => {
                 format!("{}={}", self.name, RonValue::text(text).to_line())
             }
-            Value::Text(text) if is_file_name_with_brackets(text) => {
+            Value::Text(text) if is_file_name_with_brackets(text) || is_literal(text) => {
                 format!("{}={}", self.target(), RonValue::text(text).to_line())
             }
             other => format!("{}={other}", self.target()),
         }
     }
+}
+
+/// Returns whether a text would be a number or a boolean without its quotes.
+fn is_literal(text: &str) -> bool {
+    let raw = RawRon::detached(text.trim());
+    matches!(raw.parse_shallow(), ShallowValue::Number | ShallowValue::Bool(_))
 }
 
 /// Returns whether a text is like `answer (1).py`. Any other text with brackets or quotes is RON.
@@ -373,6 +379,10 @@ fn is_seed_list(text: &str) -> bool {
 /// Parses explicit seeds, such as `100..=119` or `5, 7, 9`.
 fn parse_explicit_seeds(f: &Fields<'_>, raw: RawRon<'_>, text: &str) -> Option<SweepSeeds> {
     f.cx.check_range_notation(raw.span, text)?;
+    if let Err(advice) = crate::check_seed_separators(text) {
+        f.cx.report(Diagnostic::error(Code::S140, raw.span, "ambiguous comma").label(advice));
+        return None;
+    }
     let ranges = parse_ranges(text).unwrap_or_default();
     let expanded = ranges.into_iter().flat_map(|(first, last)| first..=last);
     let limit = usize::try_from(SEEDS_MAX).unwrap_or(usize::MAX);

@@ -49,6 +49,8 @@ pub(crate) struct Context<'s> {
     pub(crate) free_settings: RefCell<Vec<FreeSetting>>,
     /// The files of code that the protocol would load if it had a permit.
     pub(crate) unloaded_files: RefCell<Vec<PathBuf>>,
+    /// What was read from each graph or matrix, in words.
+    pub(crate) file_summaries: RefCell<Vec<String>>,
     /// See [`Overrides::is_sweep_point`](crate::Overrides::is_sweep_point).
     pub(crate) is_sweep_point: Cell<bool>,
     /// Whether the protocol is being read with the settings of an upgrade.
@@ -106,6 +108,7 @@ impl<'s> Context<'s> {
 
             free_settings: RefCell::default(),
             unloaded_files: RefCell::default(),
+            file_summaries: RefCell::default(),
             is_sweep_point: Cell::new(false),
             is_upgrade: Cell::new(false),
             is_undeclared: Cell::new(false),

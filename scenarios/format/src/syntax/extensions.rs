@@ -11,7 +11,7 @@ use super::tokens::{Token, Tokens};
 /// same text in quotes.
 pub(super) fn is_quantity(word: &str) -> bool {
     let digits = word.trim_start_matches(['+', '-']);
-    digits.starts_with(|it: char| it.is_ascii_digit())
+    digits.strip_prefix('.').unwrap_or(digits).starts_with(|it: char| it.is_ascii_digit())
         && !digits.starts_with("0x")
         && digits.ends_with(|it: char| it.is_ascii_alphabetic() || it == '%')
 }

@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use super::rate::RATE_UNITS;
+use super::rate::bits_per_unit;
 
 /// The bound up to which `f64` represents every integer exactly (2⁵³).
 pub(crate) const EXACT_INTEGER_MAX: f64 = 9_007_199_254_740_992.0;
@@ -135,9 +135,10 @@ fn name_length(rest: &str) -> usize {
 fn unit_length(rest: &str) -> usize {
     let length = name_length(rest);
     let rate_length = length + "/s".len();
-    let is_rate = |unit: &str| RATE_UNITS.iter().any(|(rate_unit, _)| *rate_unit == unit);
     match rest.get(..rate_length) {
-        Some(unit) if is_rate(unit) && name_length(&rest[rate_length..]) == 0 => rate_length,
+        Some(unit) if bits_per_unit(unit).is_some() && name_length(&rest[rate_length..]) == 0 => {
+            rate_length
+        }
         _ => length,
     }
 }
@@ -200,7 +201,7 @@ pub(crate) fn has_operator(text: &str) -> bool {
 /// Returns whether `text` is a file name, such as `graph.txt` or `graphs/ring-8.csv`. A file name
 /// cannot be confused with an expression, because expressions never have a dot between names.
 pub(crate) fn is_file_name(text: &str) -> bool {
-    let is_path_char = |c: char| c.is_alphanumeric() || matches!(c, '_' | '-' | '.' | '/');
+    let is_path_char = |c: char| c.is_alphanumeric() || "_-./\\: ()&',".contains(c);
     let parts = text.rsplit_once('.');
     text.chars().all(is_path_char)
         && parts.is_some_and(|(name, extension)| is_identifier(extension) && !name.ends_with('.'))

@@ -31,6 +31,7 @@ pub(crate) mod recovery;
 pub(crate) mod render;
 pub(crate) mod resolved;
 pub(crate) mod scalars;
+pub(crate) mod separators;
 pub(crate) mod serialize;
 pub(crate) mod source_span;
 pub(crate) mod tokens;

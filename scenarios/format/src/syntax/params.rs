@@ -181,7 +181,9 @@ impl Context<'_> {
         states[index] = ResolutionState::InProgress;
         let raw = raw_values[index];
         if let ShallowValue::Text(text) = raw.parse_shallow() {
-            for name in super::lexer::referenced_names(&text) {
+            let is_file_name = super::lexer::is_file_name(&text);
+            let expression = if is_file_name { "" } else { &text };
+            for name in super::lexer::referenced_names(expression) {
                 let other = self.params.borrow().names().position(|known| known == name);
                 let Some(other) = other else { continue };
                 if states[other] == ResolutionState::InProgress {
@@ -199,7 +201,7 @@ impl Context<'_> {
             let is_plain_string = super::lexer::is_identifier(&text)
                 && self.params.borrow().get(&text).is_none()
                 && !matches!(text.as_str(), "true" | "false")
-                || super::lexer::is_file_name(&text);
+                || is_file_name;
             // Treat `1-2` as a range, not as a subtraction.
             let value = if is_plain_string || parse_range(&text).is_some() {
                 Some(Value::Text(text))

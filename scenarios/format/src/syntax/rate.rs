@@ -3,6 +3,8 @@
 use std::fmt;
 use std::str::FromStr;
 
+use super::units::Decimal;
+
 /// A data rate as a positive integer number of bits per second. Written with a unit: `"10Mbit/s"`,
 /// `"125kB/s"`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -25,6 +27,19 @@ pub(crate) const RATE_UNITS: [(&str, u64); 11] = [
     ("kB/s", 8_000),
     ("B/s", 8),
 ];
+
+/// Returns the bits per second of a unit, in any spelling that tells bits from bytes.
+pub(super) fn bits_per_unit(unit: &str) -> Option<u64> {
+    let unit = match unit {
+        "bps" | "b/s" => "bit/s",
+        "kbps" | "Kbps" | "kb/s" | "Kb/s" | "Kbit/s" => "kbit/s",
+        "Mbps" | "Mb/s" => "Mbit/s",
+        "Gbps" | "Gb/s" => "Gbit/s",
+        "KB/s" => "kB/s",
+        unit => unit,
+    };
+    RATE_UNITS.into_iter().find(|(known, _)| *known == unit).map(|(_, bits)| bits)
+}
 
 impl Rate {
     /// The lowest rate.
@@ -72,35 +87,10 @@ impl FromStr for Rate {
 
     /// Parses a decimal number and a unit without rounding.
     fn from_str(text: &str) -> Result<Rate, RateError> {
-        let text = text.trim();
-        let end = text
-            .find(|c: char| !(c.is_ascii_digit() || c == '.' || c == '_'))
-            .unwrap_or(text.len());
-        let number = text[..end].replace('_', "");
-        let unit = text[end..].trim_start();
-        let (integer_part, fraction) = number.split_once('.').unwrap_or((&number, ""));
-        let is_digits = |text: &str| text.bytes().all(|byte| byte.is_ascii_digit());
-        if integer_part.is_empty()
-            || !is_digits(integer_part)
-            || !is_digits(fraction)
-            || fraction.len() > 18
-        {
-            return Err(RateError::Syntax);
-        }
-        let (_, bits) = RATE_UNITS
-            .into_iter()
-            .find(|(known, _)| *known == unit)
-            .ok_or(RateError::UnknownUnit)?;
-        let scale = 10_u128.pow(u32::try_from(fraction.len()).unwrap_or(u32::MAX));
-        let number: u64 = integer_part.parse().map_err(|_| RateError::Syntax)?;
-        let fraction: u128 = format!("0{fraction}").parse().unwrap_or(0);
-        let scaled = (u128::from(number) * scale + fraction)
-            .checked_mul(u128::from(bits))
-            .ok_or(RateError::Syntax)?;
-        if scaled % scale != 0 {
-            return Err(RateError::NotPositiveInteger);
-        }
-        let bits = u64::try_from(scaled / scale).map_err(|_| RateError::Syntax)?;
+        let (number, unit) = Decimal::split(text).ok_or(RateError::Syntax)?;
+        let bits = bits_per_unit(unit).ok_or(RateError::UnknownUnit)?;
+        let bits = number.times(bits).ok_or(RateError::NotPositiveInteger)?;
+        let bits = u64::try_from(bits).map_err(|_| RateError::Syntax)?;
         Rate::new(bits).ok_or(RateError::NotPositiveInteger)
     }
 }

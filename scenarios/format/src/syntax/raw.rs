@@ -6,7 +6,7 @@
 use std::ops::Range;
 
 use super::extensions::is_quantity;
-use super::source_span::SourceSpan;
+use super::source_span::{SourceId, SourceSpan};
 use super::tokens::{Token, Tokens};
 
 /// The source text of one value, without surrounding whitespace and comments.
@@ -103,6 +103,12 @@ impl ShallowValue<'_> {
 }
 
 impl<'s> RawRon<'s> {
+    /// Wraps a text that is in no source, so that no diagnostic can refer to it.
+    pub(crate) const fn detached(text: &'s str) -> RawRon<'s> {
+        let span = SourceSpan { source: SourceId(0), start: 0, end: 0 };
+        RawRon { text, span, origin: Origin::Default }
+    }
+
     /// Returns the raw value for `text`, a slice of this value's text.
     fn subvalue(self, text: &'s str) -> RawRon<'s> {
         let span = match self.origin {

@@ -203,12 +203,6 @@ impl RonValue {
         }
     }
 
-    /// Returns the text of each field with this name, at any depth.
-    pub(crate) fn find_all(&self, name: &str) -> Vec<String> {
-        let nested = self.children().into_iter().flat_map(|it| it.find_all(name));
-        self.field(name).map(RonValue::to_line).into_iter().chain(nested).collect()
-    }
-
     /// Lists the parts that differ from those of `original`, each as `path: value`.
     pub(crate) fn differences(&self, path: &str, original: &RonValue) -> Vec<String> {
         if self.to_line() == original.to_line() {

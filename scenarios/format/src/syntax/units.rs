@@ -62,12 +62,10 @@ pub(crate) fn invalid_duration_diagnostic(
             let diagnostic = Diagnostic::error(Code::S111, span, error.to_string())
                 .label(format!("expected one of {units}"));
             let suggested_unit = match unit.to_lowercase().as_str() {
-                "sec" | "secs" | "second" | "seconds" => Some("s"),
-                "m" | "mins" | "minute" | "minutes" => Some("min"),
-                "hr" | "hrs" | "hour" | "hours" => Some("h"),
-                "msec" | "msecs" | "millis" | "milliseconds" => Some("ms"),
-                "µs" | "usec" | "micros" | "microseconds" => Some("us"),
-                "nsec" | "nanos" | "nanoseconds" => Some("ns"),
+                "m" => Some("min"),
+                unit if let Some(known) = SimDuration::of_unit(unit) => TIME_UNITS
+                    .into_iter()
+                    .find(|symbol| SimDuration::of_unit(symbol) == Some(known)),
                 unit => closest_match(unit, ["ns", "us", "ms", "min"]),
             };
             match suggested_unit {
@@ -103,18 +101,51 @@ pub(crate) const BYTE_UNITS: [(&str, u32); 5] =
     [("TiB", 40), ("GiB", 30), ("MiB", 20), ("KiB", 10), ("B", 0)];
 
 /// The decimal size units, as in rates, each with its size in bytes.
-pub(crate) const DECIMAL_BYTE_UNITS: [(&str, u64); 3] =
-    [("GB", 1_000_000_000), ("MB", 1_000_000), ("kB", 1_000)];
+pub(crate) const DECIMAL_BYTE_UNITS: [(&str, u64); 4] =
+    [("TB", 1_000_000_000_000), ("GB", 1_000_000_000), ("MB", 1_000_000), ("kB", 1_000)];
 
-/// Parses a size into bytes. Returns `None` unless the input is an integer with a unit.
+/// Parses a size into bytes. Returns `None` unless the input is a number with a unit, which together
+/// are a whole number of bytes.
 #[must_use]
 pub fn read_bytes(text: &str) -> Option<u64> {
-    let text = text.trim();
-    let end = text.find(|c: char| !c.is_ascii_digit())?;
+    let (number, unit) = Decimal::split(text)?;
+    let unit = match unit {
+        "KB" => "kB",
+        "byte" | "bytes" => "B",
+        unit => unit,
+    };
     let mut units =
         BYTE_UNITS.map(|(unit, shift)| (unit, 1 << shift)).into_iter().chain(DECIMAL_BYTE_UNITS);
-    let (_, bytes) = units.find(|(unit, _)| *unit == text[end..].trim_start())?;
-    text[..end].parse::<u64>().ok()?.checked_mul(bytes)
+    let (_, bytes) = units.find(|(known, _)| *known == unit)?;
+    number.times(bytes)?.try_into().ok()
+}
+
+/// A non-negative decimal number, which is exact.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Decimal {
+    digits: u64,
+    /// The number of digits after the point.
+    decimals: u32,
+}
+
+impl Decimal {
+    /// Splits a text into a number and its unit.
+    pub(super) fn split(text: &str) -> Option<(Decimal, &str)> {
+        let text = text.trim();
+        let end = text.find(|next| !matches!(next, '0'..='9' | '.' | '_')).unwrap_or(text.len());
+        let number = text[..end].replace('_', "");
+        let (whole, fraction) = number.split_once('.').unwrap_or((&number, ""));
+        let digits = format!("{whole}{fraction}").parse().ok()?;
+        let decimals = fraction.len().try_into().ok()?;
+        Some((Decimal { digits, decimals }, text[end..].trim_start()))
+    }
+
+    /// Returns the product, if it is an integer.
+    pub(super) fn times(self, unit: u64) -> Option<u128> {
+        let product = u128::from(self.digits) * u128::from(unit);
+        let scale = 10_u128.checked_pow(self.decimals)?;
+        product.is_multiple_of(scale).then_some(product / scale)
+    }
 }
 
 /// Formats a size with the largest unit that divides it: `2GiB`.

@@ -1,39 +1,66 @@
 //! Finds the results of a distributed run that are uncertain because of clock offsets, a possible
 //! fault or an interruption.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use engine::sim::PropertyVerdict;
 use format::{Assertion, AssertionKind, MetricExpr, Scenario, Threshold};
-use kernel::property::{CheckResult, Quiescence, RunEnd};
+use kernel::id::NodeId;
+use kernel::property::{CheckResult, Quiescence, RunEnd, Violation};
 use kernel::time::{SimDuration, SimTime};
 use registry::engine_builder::{EncodedObservation, MonitorConfig, NodeScope, RecordedObservation};
 use registry::metrics::{MetricKind, is_builtin, split_label};
 
+use super::clock_offsets::{ClockOffsets, ClockShifts, UNBOUNDED};
 use super::merged_run::{DistributedRun, RealFault, insert_faults};
 use crate::execute::cluster::checks_and_metrics;
 use crate::judge::{self, AssertionResult, AssertionStatus, Doubt, Run, Verdict};
 use crate::plan::property_assertions;
 
-/// The offset that is tried if the uncertainty has no bound.
-const UNBOUNDED: SimDuration = SimDuration::from_secs(365 * 24 * 3_600);
-
 impl DistributedRun {
-    /// Makes each assertion of `run` inconclusive if an offset of up to `uncertainty` between two
-    /// clocks could change its result. `None` means that the offset has no known bound.
+    /// Returns the largest offset between the clocks of two nodes that did anything, or `None` if it
+    /// has no known bound.
+    #[must_use]
+    pub fn clock_uncertainty(&self, offsets: &ClockOffsets) -> Option<SimDuration> {
+        let nodes = self.active_nodes(offsets);
+        offsets.lead(&nodes, &nodes)
+    }
+
+    /// Returns the nodes that had a message, a request or an output.
+    fn active_nodes(&self, offsets: &ClockOffsets) -> BTreeSet<NodeId> {
+        let observed = self.history.iter().filter_map(port_node);
+        observed.chain(offsets.communicating.iter().copied()).collect()
+    }
+
+    /// Returns the nodes whose clocks measure a violated obligation: its owners, and the node of its
+    /// trigger. If that is unknown, it can be any active node.
+    fn own_nodes(&self, violation: Option<&Violation>, offsets: &ClockOffsets) -> BTreeSet<NodeId> {
+        let known =
+            violation.filter(|violation| !violation.nodes.is_empty()).and_then(|violation| {
+                let mut triggers =
+                    self.history.iter().filter(|observed| observed.moment == violation.since);
+                let trigger = triggers.find_map(port_node)?;
+                Some(violation.nodes.iter().copied().chain([trigger]).collect())
+            });
+        let active = self.active_nodes(offsets);
+        known.map(|nodes: BTreeSet<NodeId>| &nodes & &active).unwrap_or(active)
+    }
+
+    /// Makes each assertion of `run` inconclusive if the offsets between the clocks could change its
+    /// result.
     ///
     /// This affects deadlines, time windows and bounds on durations. It also affects a safety
-    /// violation that disappears if one clock is shifted, because a property such as
-    /// linearizability orders events by time. `shifted` must return the runs in which one clock is
-    /// ahead of or behind all others by the given offset.
-    pub fn apply_clock_uncertainty<I: Iterator<Item = DistributedRun>>(
+    /// violation that disappears if a clock is shifted, because a property such as linearizability
+    /// orders events by time. `shifted` must return the run with the given shifts.
+    pub fn apply_clock_uncertainty(
         &self,
         scenario: &Scenario,
-        uncertainty: Option<SimDuration>,
-        shifted: impl FnOnce(SimDuration) -> I,
+        offsets: &ClockOffsets,
+        shifted: impl Fn(&ClockShifts) -> Option<DistributedRun>,
         run: &mut Run,
     ) {
-        if self.parts.len() < 2 || run.panicked.is_some() {
+        let uncertainty = self.clock_uncertainty(offsets);
+        if uncertainty == Some(SimDuration::ZERO) || run.panicked.is_some() {
             return;
         }
         let offset = uncertainty.unwrap_or(UNBOUNDED);
@@ -51,7 +78,27 @@ impl DistributedRun {
             SimDuration::from_nanos(limit.as_nanos().saturating_sub(offset.as_nanos()))
         });
         let lenient = with_deadlines(&|limit| limit.saturating_add(offset));
-        let certain = certain_safety_violations(scenario, run, shifted(offset));
+        // The clocks of other nodes do not affect a missed deadline.
+        let is_missed_by_own_clocks = |verdict: usize, violation: Option<&Violation>| {
+            let nodes = self.own_nodes(violation, offsets);
+            offsets.lead(&nodes, &nodes).is_some_and(|offset| {
+                let verdicts = with_deadlines(&|limit| limit.saturating_add(offset));
+                matches!(&verdicts[verdict].result, CheckResult::Violated(violation)
+                    if self.own_nodes(Some(violation), offsets).is_subset(&nodes))
+            })
+        };
+        let is_deadline_uncertain =
+            |verdict| is_violated(&strict, verdict) != is_violated(&lenient, verdict);
+        let doubtful = results(scenario, run).filter_map(|(assertion, verdict, result)| {
+            let is_doubtful = match assertion.kind {
+                AssertionKind::Always { .. } => result.is_violation(),
+                _ => result.status == AssertionStatus::Held && is_deadline_uncertain(verdict),
+            };
+            is_doubtful.then_some((verdict?, result.is_violation()))
+        });
+        let active = self.active_nodes(offsets);
+        let others = offsets.extremes(&active).map(|shifts| shifted(&shifts));
+        let certain = unchanged_verdicts(scenario, doubtful.collect(), others);
         // Only the metrics of the original are needed.
         let trace = run.trace.take();
         let original = run.clone();
@@ -60,7 +107,12 @@ impl DistributedRun {
             let is_uncertain = match (&assertion.kind, result.status) {
                 (_, AssertionStatus::Pending | AssertionStatus::NotExercised) => false,
                 (AssertionKind::Eventually { .. } | AssertionKind::Outputs(_), _) => {
-                    is_violated(&strict, verdict) != is_violated(&lenient, verdict)
+                    let is_certain = |verdict: usize| {
+                        certain.contains_key(&verdict)
+                            || result.is_violation()
+                                && is_missed_by_own_clocks(verdict, result.violation.as_ref())
+                    };
+                    is_deadline_uncertain(verdict) && !verdict.is_some_and(is_certain)
                 }
                 (AssertionKind::Recovery { within, .. }, _) => {
                     // The recovery time is measured in tenths of its bound.
@@ -70,7 +122,7 @@ impl DistributedRun {
                     true
                 }
                 (AssertionKind::Always { .. }, AssertionStatus::Violated) => {
-                    verdict.is_some_and(|it| !certain.contains(&it))
+                    verdict.is_some_and(|it| !certain.contains_key(&it))
                 }
                 (
                     AssertionKind::Metric {
@@ -124,22 +176,40 @@ impl DistributedRun {
         update_verdict(scenario, run);
     }
 
-    /// Makes each violation inconclusive if stopping a process at the time `at` may have caused it.
-    /// A stopped process cannot meet a deadline or contribute to a metric. Safety violations
-    /// remain.
-    pub fn apply_interruption(&self, scenario: &Scenario, at: SimTime, run: &mut Run) {
-        let was_idle = self.idle_since.is_some_and(|idle_since| idle_since < at);
-        if was_idle || !run.assertions.iter().any(AssertionResult::is_violation) {
-            return;
-        }
-        let history = &self.history[..self.history.partition_point(|it| it.moment.at < at)];
-        let end = RunEnd { at, complete: true, idle_since: None, inactive_since: None };
-        let prefix = self.check(scenario, &properties_only(scenario), history, &end);
+    /// Makes each violation inconclusive if stopping a process may have caused it. A stopped process
+    /// cannot meet a deadline or contribute to a metric. Safety violations remain.
+    ///
+    /// Each stop has its node, and its time on that node's clock.
+    pub fn apply_interruptions(
+        &self,
+        scenario: &Scenario,
+        stops: &[(NodeId, SimTime)],
+        offsets: &ClockOffsets,
+        run: &mut Run,
+    ) {
         for (assertion, verdict, result) in results(scenario, run) {
-            if result.status == AssertionStatus::Violated
-                && !matches!(assertion.kind, AssertionKind::Always { .. })
-                && !is_violated(&prefix, verdict)
+            if result.status != AssertionStatus::Violated
+                || matches!(assertion.kind, AssertionKind::Always { .. })
             {
+                continue;
+            }
+            let own = self.own_nodes(result.violation.as_ref(), offsets);
+            // Use the earliest time that the clocks of the violation may have shown.
+            let earliest = stops.iter().map(|&(node, at)| {
+                let stopped = &BTreeSet::from([node]) & &offsets.communicating;
+                let lead = offsets.lead(&stopped, &own).unwrap_or(UNBOUNDED);
+                SimTime::from_nanos(at.as_nanos().saturating_sub(lead.as_nanos()))
+            });
+            let Some(at) = earliest.min() else { return };
+            if self.idle_since.is_some_and(|idle_since| idle_since < at) {
+                continue;
+            }
+            let history = &self.history[..self.history.partition_point(|it| it.moment.at < at)];
+            let end = RunEnd { at, complete: true, idle_since: None, inactive_since: None };
+            if !is_violated(
+                &self.check(scenario, &properties_only(scenario), history, &end),
+                verdict,
+            ) {
                 make_undecided(result, Doubt::Interrupted);
             }
         }
@@ -149,12 +219,7 @@ impl DistributedRun {
     /// Returns whether shifting a clock by `offset` could move something that the metric counts
     /// across a boundary of its window.
     fn is_near_boundary(&self, expr: &MetricExpr, offset: SimDuration) -> bool {
-        let is_at_port = |it: &&RecordedObservation| {
-            matches!(
-                it.observation,
-                EncodedObservation::Requested(..) | EncodedObservation::Indicated(..)
-            )
-        };
+        let is_at_port = |observed: &&RecordedObservation| port_node(observed).is_some();
         let counts_only_port = expr.metric.kind != MetricKind::Gauge
             && !expr.metric.is_signed
             && !is_builtin(split_label(expr.metric.name).0);
@@ -202,25 +267,33 @@ pub fn apply_stalled_links(scenario: &Scenario, simulated: &Run, run: &mut Run) 
     update_verdict(scenario, run);
 }
 
-/// Returns the positions of the violated safety properties that are also violated in all `shifted`
-/// runs.
-fn certain_safety_violations(
+/// Keeps the verdicts that are the same in all `shifted` runs. Each has its position, and whether it
+/// is a violation.
+fn unchanged_verdicts(
     scenario: &Scenario,
-    run: &mut Run,
-    mut shifted: impl Iterator<Item = DistributedRun>,
-) -> BTreeSet<usize> {
-    let violated = results(scenario, run).filter(|(assertion, _, result)| {
-        matches!(assertion.kind, AssertionKind::Always { .. }) && result.is_violation()
-    });
-    let mut certain = BTreeSet::from_iter(violated.filter_map(|(_, verdict, _)| verdict));
-    while !certain.is_empty()
+    mut verdicts: BTreeMap<usize, bool>,
+    mut shifted: impl Iterator<Item = Option<DistributedRun>>,
+) -> BTreeMap<usize, bool> {
+    while !verdicts.is_empty()
         && let Some(other) = shifted.next()
     {
-        let verdicts =
+        let Some(other) = other else { return BTreeMap::new() };
+        let others =
             other.check(scenario, &properties_only(scenario), &other.history, &other.end());
-        certain.retain(|it| is_violated(&verdicts, Some(*it)));
+        verdicts
+            .retain(|verdict, was_violated| is_violated(&others, Some(*verdict)) == *was_violated);
     }
-    certain
+    verdicts
+}
+
+/// Returns the node of a request or an output.
+const fn port_node(observed: &RecordedObservation) -> Option<NodeId> {
+    match observed.observation {
+        EncodedObservation::Requested(node, ..) | EncodedObservation::Indicated(node, ..) => {
+            Some(node)
+        }
+        _ => None,
+    }
 }
 
 fn properties_only(scenario: &Scenario) -> MonitorConfig {

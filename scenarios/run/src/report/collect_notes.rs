@@ -272,7 +272,7 @@ fn skipped_steps(scenario: &Scenario, run: &Run) -> Option<Note> {
 fn changed_steps(run: &Run) -> Option<Note> {
     let changed = &run.interleaving.changed;
     let (position, text) = changed.first()?;
-    Some(Note::ChangedSteps { changed: changed.len(), number: position + 1, text: text.clone() })
+    Some(Note::ChangedSteps { changed: changed.len(), number: position + 1, taken: text.clone() })
 }
 
 /// Names the message that an interleaving held longest, if the network is never that slow.

@@ -65,10 +65,10 @@ pub enum Note {
     )]
     SkippedSteps { skipped: usize, steps: usize, number: usize, first: String },
     #[display(
-        "{} of `interleaving` had no exact match; step {number} took `{text}` instead",
+        "{} of `interleaving` had no exact match; step {number} took `{taken}` instead",
         pluralize(*changed as u64, "step")
     )]
-    ChangedSteps { changed: usize, number: usize, text: String },
+    ChangedSteps { changed: usize, number: usize, taken: String },
     /// `excluded` is the reason why the protocol's model has no such delays, if it has none.
     #[display(
         "`interleaving` holds {message} for {}, although `network.latency` is at most {}{}",

@@ -1,15 +1,15 @@
 //! The file `result.json` of a run, and its migration from earlier releases.
 
 use std::fs::{self, File};
-use std::io;
 use std::path::Path;
+use std::{fmt, io};
 
 use engine::trace::{MODEL_VERSION, ModelChange, UnreadableFormat};
 use indexmap::IndexMap;
-use serde::de::DeserializeOwned;
-use serde::{Deserialize, Serialize};
+use serde::de::{DeserializeOwned, MapAccess, Visitor};
+use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::value::{RawValue, to_raw_value};
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
 
 use super::files::{RESULT, TRACE, error_with_path};
 use super::trace::TraceReader;
@@ -81,6 +81,36 @@ impl StoredReport {
     }
 }
 
+/// A stored note. In 0.2.0, `changed_steps` had its step as `text`, before the `text` of every note.
+#[derive(Serialize)]
+struct StoredNote(Map<String, Value>);
+
+impl<'de> Deserialize<'de> for StoredNote {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<StoredNote, D::Error> {
+        deserializer.deserialize_map(StoredNote(Map::new()))
+    }
+}
+
+impl<'de> Visitor<'de> for StoredNote {
+    type Value = StoredNote;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("a note")
+    }
+
+    fn visit_map<A: MapAccess<'de>>(mut self, mut fields: A) -> Result<StoredNote, A::Error> {
+        while let Some((name, value)) = fields.next_entry::<String, Value>()? {
+            let is_text = name == "text";
+            if let Some(step) = self.0.insert(name, value)
+                && is_text
+            {
+                self.0.insert("taken".to_owned(), step);
+            }
+        }
+        Ok(self)
+    }
+}
+
 /// Reads the migrated result in a run directory, and its model version.
 fn read_as<T: DeserializeOwned>(directory: &Path) -> io::Result<(T, Option<u32>)> {
     let path = directory.join(RESULT);
@@ -98,6 +128,10 @@ fn read_as<T: DeserializeOwned>(directory: &Path) -> io::Result<(T, Option<u32>)
                 model_version_of_trace(directory)
             }
         };
+        if let Some(notes) = fields.get_mut("notes") {
+            let migrated: Vec<StoredNote> = serde_json::from_str(notes.get())?;
+            *notes = to_raw_value(&migrated)?;
+        }
         Ok((serde_json::from_str(&serde_json::to_string(&fields)?)?, model_version))
     };
     read().map_err(|error: io::Error| error_with_path(&path, &error))

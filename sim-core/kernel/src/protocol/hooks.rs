@@ -22,6 +22,10 @@ pub struct Hooks<P: Protocol> {
     /// Returns whether a layer that has not booted can read all values on the disk of a node, given
     /// the node and the size of its cluster. An adapter may decode them only on demand.
     pub decodes: fn(&P, &P::Disk, NodeId, u32) -> bool,
+    /// Returns the values of the [disk settings](crate::protocol_spec::ProtocolInfo::disk_settings)
+    /// that the layer has in a cluster of this size. A hosted node has no scenario that states them,
+    /// and a default can depend on that size.
+    pub disk_settings: fn(&P, u32) -> Vec<(&'static str, u32)>,
     /// Passes each part of the state that can change on its own. A stack has one part for each
     /// layer.
     pub visit_parts: fn(&P, &mut PartVisitor<'_>),
@@ -36,6 +40,7 @@ impl<P: Protocol> Default for Hooks<P> {
             waiting_tasks: |_| Vec::new(),
             export_state: |_| None,
             decodes: |_, _, _, _| true,
+            disk_settings: |_, _| Vec::new(),
             visit_parts: |layer, visit| visit(layer),
             send_queues: |_, _| SendQueues::default(),
         }
@@ -47,6 +52,12 @@ impl<P: Protocol> Hooks<P> {
     #[must_use]
     pub fn with_lifecycle_timer(lifecycle_timer: Option<P::Timer>) -> Self {
         Hooks { lifecycle_timer, ..Hooks::default() }
+    }
+
+    /// Returns the default hooks for a layer whose disk depends on some settings.
+    #[must_use]
+    pub fn with_disk_settings(disk_settings: fn(&P, u32) -> Vec<(&'static str, u32)>) -> Self {
+        Hooks { disk_settings, ..Hooks::default() }
     }
 
     /// Returns the default hooks for a layer that holds outgoing messages.

@@ -65,8 +65,9 @@ pub struct ProtocolInfo {
     pub metrics: &'static [Metric],
     /// The names of the settings, at any depth, that an `Upgrade` cannot change.
     pub fixed_settings: &'static [&'static str],
-    /// The names of the numeric settings, at any depth, on which the meaning of a node's disk
-    /// depends. An `Upgrade` cannot change them, and a UDP node refuses a database with other values.
+    /// The names of the settings, at any depth, on which the meaning of a node's disk depends. An
+    /// `Upgrade` cannot change them, and a UDP node refuses a database with other values. A path such
+    /// as `queues.name` selects the settings within another, and `nodes` is the number of nodes.
     pub disk_settings: &'static [&'static str],
     /// The names of the settings that most users need. `explain` describes the others only on
     /// request. Default: all settings.

@@ -10,7 +10,7 @@ mod tests;
 
 use std::collections::BTreeSet;
 use std::io;
-use std::net::{SocketAddr, ToSocketAddrs, UdpSocket};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, ToSocketAddrs, UdpSocket};
 use std::thread::{self, Builder};
 use std::time::{Duration, Instant};
 
@@ -116,13 +116,28 @@ impl AddressBook {
         self.entries.len()
     }
 
-    /// Returns the address on which a local node listens: the first of its own that this host has.
+    /// Returns the address on which a local node listens: the first of its own that this host has. If
+    /// its name resolves to loopback, and a peer may be on another host, it listens on all of them.
     pub(crate) fn local_address(&self, node: NodeId) -> io::Result<SocketAddr> {
         let candidates = &self.entries[node.index()].candidates;
         let is_local = |it: &&SocketAddr| UdpSocket::bind((it.ip(), 0)).is_ok();
         let local = candidates.iter().filter(|_| candidates.len() > 1).find(is_local);
         let error = || io::Error::other(format!("cannot listen as {}", self.status(node)));
-        local.or(candidates.first()).copied().ok_or_else(error)
+        let mut address = local.or(candidates.first()).copied().ok_or_else(error)?;
+        // Debian maps a host's own name to 127.0.1.1, while other hosts know it by a real address.
+        let is_named = matches!(
+            &self.entries[node.index()].address,
+            Some(Address::Name(host, _)) if !host.eq_ignore_ascii_case("localhost")
+        );
+        if address.ip().is_loopback() && is_named && !self.entries.iter().all(Entry::is_loopback) {
+            let any: IpAddr = if address.is_ipv4() {
+                Ipv4Addr::UNSPECIFIED.into()
+            } else {
+                Ipv6Addr::UNSPECIFIED.into()
+            };
+            address.set_ip(any);
+        }
+        Ok(address)
     }
 
     /// Sets the address of a node.
@@ -204,6 +219,7 @@ impl AddressBook {
             address: entry.address.as_ref().map(Address::to_string),
             resolved: entry.candidates.clone(),
             lookup_error: entry.lookup_error.clone(),
+            send_error: None,
             silence: entry.heard_at.map(|at| at.elapsed()),
             undecodable: entry.undecodable,
         }
@@ -211,6 +227,12 @@ impl AddressBook {
 }
 
 impl Entry {
+    /// Returns whether the node is known to be on this host.
+    fn is_loopback(&self) -> bool {
+        !self.candidates.is_empty()
+            && self.candidates.iter().all(|address| address.ip().is_loopback())
+    }
+
     fn start_lookup(&mut self, resolver: Resolver, now: Instant) {
         let Some(Address::Name(host, port)) = self.address.clone() else { return };
         self.looked_up_at = Some(now);

@@ -19,6 +19,8 @@ pub struct PeerStatus {
     pub resolved: Vec<SocketAddr>,
     /// The reason why the latest lookup of its name failed, if it did.
     pub lookup_error: Option<String>,
+    /// The error of the latest send to it, if that send failed.
+    pub send_error: Option<String>,
     /// The time since its last valid datagram, or `None` if there has been none.
     pub silence: Option<Duration>,
     /// The number of its messages that the protocol could not decode.
@@ -34,8 +36,9 @@ impl PeerStatus {
                 "{self} has sent messages that do not decode; it may run an incompatible version"
             ))
         } else {
-            (self.resolved.is_empty() && self.lookup_error.is_some())
-                .then(|| format!("cannot reach {self}"))
+            let is_unresolved = self.resolved.is_empty() && self.lookup_error.is_some();
+            let was_never_reached = self.silence.is_none() && self.send_error.is_some();
+            (is_unresolved || was_never_reached).then(|| format!("cannot reach {self}"))
         }
     }
 }
@@ -52,6 +55,10 @@ impl fmt::Display for PeerStatus {
             ([], None) => write!(f, " (the name has not resolved yet)"),
             ([only], _) if only == address => Ok(()),
             _ => write!(f, " ({})", resolved.join(" or ")),
+        }?;
+        match &self.send_error {
+            Some(error) => write!(f, " (the last send failed: {error})"),
+            None => Ok(()),
         }
     }
 }

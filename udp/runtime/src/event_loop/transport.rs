@@ -11,7 +11,7 @@ use kernel::id::NodeId;
 use kernel::time::SimTime;
 
 use super::TransportConfig;
-use crate::address_book::AddressBook;
+use crate::address_book::{AddressBook, PeerStatus};
 use crate::clock_sync::{ClockSync, Probe};
 use crate::encryption::Sessions;
 use crate::outbox::Outbox;
@@ -226,6 +226,13 @@ impl Transport {
 
     pub(super) const fn addresses(&self) -> &AddressBook {
         &self.outbox.addresses
+    }
+
+    /// Returns the status of a node of the cluster.
+    pub(super) fn status(&self, node: NodeId) -> PeerStatus {
+        let status = self.addresses().status(node);
+        let error = status.resolved.iter().find_map(|address| self.sockets.last_error(*address));
+        PeerStatus { send_error: error.map(io::Error::to_string), ..status }
     }
 
     pub(super) fn set_address(&mut self, node: NodeId, address: Address) {

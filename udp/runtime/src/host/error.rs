@@ -29,6 +29,12 @@ pub enum HostError {
     /// The node has a secret key, but the peer list has no public keys.
     #[error("this node has a secret key, but the peer list has no public keys")]
     MissingPublicKeys,
+    /// The protocol has a disk, but the node has no place for it.
+    #[error(
+        "the protocol has a disk: give it a file with `Host::state`, or call `Host::volatile` if it \
+         may forget everything at each restart"
+    )]
+    MissingStateFile,
     /// The node's key is not valid for this cluster.
     #[error(transparent)]
     Key(#[from] KeyError),

@@ -15,7 +15,7 @@ use rustix::io::Errno;
 use rustix::net::sockopt::{
     Ipv4PathMtuDiscovery, Ipv6PathMtuDiscovery, set_ip_mtu_discover, set_ipv6_mtu_discover,
 };
-use socket2::Socket;
+use socket2::{SockRef, Socket};
 
 use super::optional;
 
@@ -60,6 +60,23 @@ pub(super) fn tune_socket(socket: &Socket, address: SocketAddr) -> io::Result<()
         optional(set_ip_mtu_discover(socket, Ipv4PathMtuDiscovery::PROBE).map_err(Into::into))?;
         optional(socket.set_multicast_all_v4(false))
     }
+}
+
+/// See [`super::share_address`].
+pub(super) fn share_address(socket: &Socket, main: &UdpSocket, peer: SocketAddr) -> io::Result<()> {
+    // A connected socket receives only from its remote address, and nothing sends from this port.
+    const DISCARD_PORT: u16 = 9;
+    let mut remote = peer;
+    remote.set_port(DISCARD_PORT);
+    let address = main.local_addr()?;
+    let main = SockRef::from(main);
+    socket.set_reuse_port(true)?;
+    main.set_reuse_port(true)?;
+    let connected = socket.bind(&address.into()).and_then(|()| socket.connect(&remote.into()));
+    // This keeps other processes from binding the address. The further sockets must still allow it,
+    // for the next one of them.
+    main.set_reuse_port(false)?;
+    connected
 }
 
 /// Sums the `drops` column of the kernel's socket tables over these sockets.

@@ -69,6 +69,19 @@ pub(crate) fn tune_socket(_socket: &Socket, _address: SocketAddr) -> io::Result<
     Ok(())
 }
 
+/// Makes `socket` send from the address of `main`, and receive nothing. Its datagrams go to `peer`.
+pub(crate) fn share_address(
+    _socket: &Socket,
+    _main: &UdpSocket,
+    _peer: SocketAddr,
+) -> io::Result<()> {
+    // Other systems bound the datagrams that wait for a neighbor without charging the socket.
+    cfg_select! {
+        target_os = "linux" => linux::share_address(_socket, _main, _peer),
+        _ => Err(io::ErrorKind::Unsupported.into()),
+    }
+}
+
 /// Binds a socket that receives a multicast group. Several sockets can share the group and port.
 pub(crate) fn bind_multicast(socket: &Socket, group: SocketAddr) -> io::Result<()> {
     socket.set_reuse_address(true)?;
@@ -147,10 +160,11 @@ pub(crate) fn optional(result: io::Result<()>) -> io::Result<()> {
     let lacks_call = |error: &io::Error| {
         let errno = Errno::from_io_error(error);
         #[cfg(unix)]
-        if errno == Some(Errno::NOTSUP) {
+        if [Errno::NOTSUP, Errno::NOLCK].map(Some).contains(&errno) {
             return true;
         }
-        [Errno::INVAL, Errno::OPNOTSUPP, Errno::NOPROTOOPT].map(Some).contains(&errno)
+        error.kind() == io::ErrorKind::Unsupported
+            || [Errno::INVAL, Errno::OPNOTSUPP, Errno::NOPROTOOPT].map(Some).contains(&errno)
     };
     result.or_else(|error| if lacks_call(&error) { Ok(()) } else { Err(error) })
 }
@@ -194,11 +208,14 @@ pub fn wait_for_foreground_input() {
 }
 
 /// Returns whether this process should survive SIGHUP, as under `nohup`.
+/// Call it before installing a handler.
+#[cfg(unix)]
 #[must_use]
 pub fn ignores_hangup() -> bool {
     prefer_linux!(linux::ignores_hangup());
-    // `nohup` also redirects a terminal.
-    !io::IsTerminal::is_terminal(&io::stderr())
+    // No safe call reads the disposition of a signal, but a child inherits it.
+    let child = std::process::Command::new("/bin/sh").args(["-c", "kill -HUP $$"]).output();
+    child.is_ok_and(|output| output.status.success())
 }
 
 /// Terminates this process like a crash: no destructor runs and no file buffer is flushed.

@@ -5,13 +5,14 @@
 //! has one [`Sockets`], which holds a socket for each local node.
 
 mod errno;
+mod overflow;
 mod poller;
 mod socket;
 mod stats;
 #[cfg(test)]
 mod tests;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::io;
 use std::net::SocketAddr;
@@ -22,6 +23,7 @@ use mio::net::UdpSocket;
 
 use crate::platform;
 use errno::{ErrorClass, with_context};
+use overflow::OverflowSockets;
 use poller::Poller;
 
 pub use poller::Waker;
@@ -42,6 +44,9 @@ pub struct Sockets {
     /// The destinations to which the host has refused to send, for lack of a route or by a firewall
     /// rule. The caller takes them.
     pub(crate) refused: BTreeSet<SocketAddr>,
+    /// The error of the latest send to each destination, if that send failed.
+    errors: BTreeMap<SocketAddr, io::Error>,
+    overflow: OverflowSockets,
     /// Sorted by node id, with the multicast socket first.
     sockets: Vec<Socket>,
     group: Option<SocketAddr>,
@@ -118,6 +123,8 @@ impl Sockets {
         }
         Ok(Sockets {
             refused: BTreeSet::new(),
+            errors: BTreeMap::new(),
+            overflow: OverflowSockets::default(),
             poller: Poller::new(&mut sockets).map_err(poll_error)?,
             sockets,
             group,
@@ -142,8 +149,17 @@ impl Sockets {
             .ok_or_else(|| invalid_input(format!("{from} is not a local node")))?;
         let socket = &self.sockets[index];
         let error = loop {
-            match socket.udp.send_to(bytes, to) {
+            let mut result = socket.udp.send_to(bytes, to);
+            if result.as_ref().is_err_and(|error| error.kind() == io::ErrorKind::WouldBlock)
+                && let Some(overflowed) = self.overflow.send(socket, to, bytes)
+            {
+                // The poller does not watch that socket.
+                self.poller.retry_soon();
+                result = overflowed;
+            }
+            match result {
                 Ok(_) => {
+                    self.errors.remove(&to);
                     self.stats.sent += 1;
                     self.stats.bytes_sent += bytes.len() as u64;
                     return Ok(SendOutcome::Sent);
@@ -161,12 +177,10 @@ impl Sockets {
             ErrorClass::Bug => return Err(error),
             ErrorClass::WouldBlock => {
                 self.poller.mark_blocked(index);
-                self.stats.busy += 1;
                 return Ok(SendOutcome::Busy);
             }
             ErrorClass::DeviceFull => {
-                self.poller.mark_device_full();
-                self.stats.busy += 1;
+                self.poller.retry_soon();
                 return Ok(SendOutcome::Busy);
             }
             ErrorClass::Unreachable => &mut losses.unreachable,
@@ -175,7 +189,18 @@ impl Sockets {
             ErrorClass::Interrupted | ErrorClass::Icmp | ErrorClass::Other => &mut losses.other,
         };
         *counter += 1;
+        self.errors.insert(to, error);
         Ok(SendOutcome::Lost)
+    }
+
+    /// Returns the error of the latest send to an address, if that send failed.
+    pub(crate) fn last_error(&self, to: SocketAddr) -> Option<&io::Error> {
+        self.errors.get(&to)
+    }
+
+    /// Counts a datagram that has to wait for room in a send buffer.
+    pub(crate) const fn count_busy(&mut self) {
+        self.stats.busy += 1;
     }
 
     /// Sends one datagram to all members of the multicast group, including the sender.

@@ -14,8 +14,8 @@ use crate::platform;
 
 /// Token of the waker. The token of a socket is its index.
 const WAKER: Token = Token(usize::MAX);
-/// Retry interval after `ENOBUFS`. No event reports that a device queue has room again.
-const DEVICE_RETRY: Duration = Duration::from_millis(1);
+/// See [`Poller::retry_soon`].
+const RETRY_INTERVAL: Duration = Duration::from_millis(1);
 
 /// A handle that wakes the event loop from any thread.
 #[derive(Clone, Debug)]
@@ -40,7 +40,7 @@ pub(super) struct Poller {
     /// Whether the waker has fired since the last wait ended.
     is_woken: bool,
     blocked: Vec<BlockedSocket>,
-    is_device_full: bool,
+    needs_retry: bool,
 }
 
 /// A socket whose last send returned `WouldBlock`.
@@ -67,7 +67,7 @@ impl Poller {
             readable: Vec::new(),
             is_woken: false,
             blocked: Vec::new(),
-            is_device_full: false,
+            needs_retry: false,
         })
     }
 
@@ -82,9 +82,9 @@ impl Poller {
         }
     }
 
-    /// Records that the network device's queue is full.
-    pub(super) fn mark_device_full(&mut self) {
-        self.is_device_full = true;
+    /// Records that a queue is full for which no event reports room, such as that of the device.
+    pub(super) fn retry_soon(&mut self) {
+        self.needs_retry = true;
     }
 
     /// Waits for a socket, a signal, the waker or the timeout. See
@@ -95,15 +95,15 @@ impl Poller {
         timeout: Option<Duration>,
         want_write: bool,
     ) -> io::Result<()> {
-        let can_write = want_write && self.blocked.is_empty() && !self.is_device_full;
+        let can_write = want_write && self.blocked.is_empty() && !self.needs_retry;
         let timeout = if can_write || self.is_woken || !self.readable.is_empty() {
             Some(Duration::ZERO)
-        } else if want_write && self.is_device_full {
-            Some(timeout.map_or(DEVICE_RETRY, |timeout| timeout.min(DEVICE_RETRY)))
+        } else if want_write && self.needs_retry {
+            Some(timeout.map_or(RETRY_INTERVAL, |timeout| timeout.min(RETRY_INTERVAL)))
         } else {
             timeout
         };
-        self.is_device_full = false;
+        self.needs_retry = false;
         for blocked in &mut self.blocked {
             if blocked.is_watched != want_write {
                 set_write_interest(&self.poll, sockets, blocked.index, want_write)?;

@@ -35,6 +35,20 @@ pub(super) fn node_socket(local: SocketAddr, group: Option<SocketAddr>) -> io::R
     Ok(socket.into())
 }
 
+/// Creates a socket that sends from the address of `main`, and only to `peer`.
+pub(super) fn overflow_socket(
+    main: &mio::net::UdpSocket,
+    peer: SocketAddr,
+) -> io::Result<UdpSocket> {
+    let local = main.local_addr()?;
+    let socket = new_socket(local)?;
+    if peer.ip().is_multicast() {
+        set_multicast_interface(&socket, local)?;
+    }
+    platform::share_address(&socket, main, peer)?;
+    Ok(socket.into())
+}
+
 fn set_multicast_interface(socket: &Socket, local: SocketAddr) -> io::Result<()> {
     match local {
         SocketAddr::V4(local) => {

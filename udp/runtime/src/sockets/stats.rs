@@ -17,8 +17,7 @@ pub struct SocketStats {
     pub truncated: u64,
     /// Datagrams that the kernel rejected permanently.
     pub send_losses: SendLosses,
-    /// Sends that found the buffer or device queue full. These are not losses, because the caller
-    /// can retry.
+    /// Datagrams that had to wait for room in the buffer or the device queue. These are not losses.
     pub busy: u64,
     /// Failed reads. Each is a lost datagram.
     pub receive_errors: u64,

@@ -317,7 +317,7 @@ fn write_wait_returns_when_writable() {
     sockets.poller.mark_blocked(0);
     sockets.wait(Some(LONG_TIMEOUT), true).unwrap();
     // Simulate a full device queue, for which the kernel reports no event.
-    sockets.poller.mark_device_full();
+    sockets.poller.retry_soon();
     sockets.wait(Some(LONG_TIMEOUT), true).unwrap();
     assert!(start.elapsed() < LONG_TIMEOUT);
     // Writability does not end a wait without `want_write`.
@@ -405,4 +405,23 @@ fn reports_kernel_drops() {
     let dropped = usize::try_from(drops).unwrap();
     assert_eq!(receive_datagrams(&mut sockets, 100 - dropped).len(), 100 - dropped);
     assert_eq!(sockets.receive(|_| {}).unwrap(), 0);
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn each_peer_can_get_its_own_send_buffer() {
+    let mut sockets = bind_pair(V4);
+    let own = sockets.sockets[0].address;
+    let peers = [V4; 3].map(|address| UdpSocket::bind(address).unwrap());
+    for peer in &peers {
+        let to = peer.local_addr().unwrap();
+        let sent = sockets.overflow.send(&sockets.sockets[0], to, b"out");
+        assert_eq!(sent.expect("there should be a further socket").unwrap(), 3);
+        assert_eq!(peer.recv_from(&mut [0; 8]).unwrap(), (3, own));
+        peer.send_to(b"in", own).unwrap();
+    }
+    assert_eq!(receive_datagrams(&mut sockets, 3).len(), 3);
+    let intruder = socket2::Socket::new(socket2::Domain::IPV4, socket2::Type::DGRAM, None).unwrap();
+    intruder.set_reuse_port(true).unwrap();
+    assert!(intruder.bind(&own.into()).is_err());
 }

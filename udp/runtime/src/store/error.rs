@@ -68,6 +68,18 @@ pub enum StoreError {
         /// The setting in the file.
         found: String,
     },
+    /// The types of the protocol's disk would misread the file.
+    #[error(
+        "{}: the types of this protocol's disk would misread the stored state: {change}. The file \
+         is unchanged. Restore the type, and append a variant instead",
+        text::path(.path)
+    )]
+    TypeChanged {
+        /// Path of the file.
+        path: PathBuf,
+        /// The first incompatible change.
+        change: String,
+    },
     /// The file has a format that this build cannot read.
     #[error("{}: {format}", text::path(.path))]
     Format {
@@ -135,6 +147,7 @@ pub(super) enum InternalError {
     InUse,
     OwnerMismatch { attribute: &'static str, expected: String, found: String },
     SettingChanged { expected: String, found: String },
+    TypeChanged(String),
     Format(UnreadableFormat),
     Undecodable(NodeId),
     Corrupted(String),
@@ -162,6 +175,7 @@ impl InternalError {
             InternalError::SettingChanged { expected, found } => {
                 StoreError::SettingChanged { path, expected, found }
             }
+            InternalError::TypeChanged(change) => StoreError::TypeChanged { path, change },
             InternalError::Format(format) => StoreError::Format { path, format },
             InternalError::Undecodable(node) => StoreError::Undecodable { path, node },
             InternalError::Corrupted(reason) => StoreError::Corrupted { path, reason },

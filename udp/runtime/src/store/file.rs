@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
-use std::fs::{File, OpenOptions, TryLockError};
+use std::fs::{self, File, OpenOptions, TryLockError};
 use std::io::{self, Read, Seek, SeekFrom};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
@@ -19,19 +19,39 @@ use crate::platform;
 /// Size of the database cache in bytes. It is small because writes far outnumber reads.
 const CACHE_BYTES: usize = 8 << 20;
 
-/// Creates an empty file that only its owner can access. Fails if the file exists.
-pub(super) fn create(path: &Path) -> InternalResult<File> {
-    let file = platform::private_file().read(true).open(path);
-    file.map_err(|error| match error.kind() {
-        io::ErrorKind::AlreadyExists => InternalError::Exists,
-        _ => InternalError::Io(error),
-    })
-}
-
-/// Initializes a database in an empty file.
-pub(super) fn initialize(file: File) -> InternalResult<Database> {
+/// Creates a database that only its owner can access. Fails if the file exists.
+///
+/// The file gets its name only after `initialize`, so a crash leaves it whole or not at all.
+#[expect(
+    clippy::disallowed_methods,
+    reason = "changes only the file that it has created and locked"
+)]
+pub(super) fn create<T>(
+    path: &Path,
+    initialize: impl FnOnce(Database) -> InternalResult<T>,
+) -> InternalResult<T> {
+    let ensure_missing = || match path.symlink_metadata() {
+        Ok(_) => Err(InternalError::Exists),
+        Err(_) => Ok(()),
+    };
+    ensure_missing()?;
+    let partial = path.with_added_extension("part");
+    if partial.is_symlink() {
+        fs::remove_file(&partial)?;
+    }
+    // The file remains from a crash, unless another process holds its lock.
+    let file = platform::private_file().create_new(false).create(true).read(true).open(&partial)?;
     lock(&file)?;
-    with_backend(FileBackend::new(file))
+    let created = ensure_missing().and_then(|()| {
+        platform::make_private(&file);
+        file.set_len(0)?;
+        let initialized = initialize(with_backend(FileBackend::new(file))?)?;
+        fs::rename(&partial, path)?;
+        Ok(initialized)
+    });
+    let initialized = created.inspect_err(|_| _ = fs::remove_file(&partial))?;
+    sync_parent_directory(path).inspect_err(|_| _ = fs::remove_file(path))?;
+    Ok(initialized)
 }
 
 /// Opens the database in `backend`, or creates one if the backend is empty.
@@ -56,7 +76,7 @@ pub(super) fn open(
     lock(&file)?;
     if let Err(error) = verify(&file, validate) {
         // Closing the file is not enough, because `verify` may leak a handle that shares the lock.
-        file.unlock()?;
+        platform::optional(file.unlock())?;
         return Err(error);
     }
     platform::make_private(&file);
@@ -92,7 +112,7 @@ fn catch_corruption<T>(read: impl FnOnce() -> InternalResult<T>) -> InternalResu
 }
 
 /// Syncs the parent directory, so that the file's directory entry is durable.
-pub(super) fn sync_parent_directory(path: &Path) -> InternalResult<()> {
+fn sync_parent_directory(path: &Path) -> InternalResult<()> {
     let directory = match path.parent() {
         Some(directory) if directory != Path::new("") => directory,
         _ => Path::new("."),
@@ -109,6 +129,8 @@ fn builder() -> Builder {
 /// Locks the file until it is closed, so that no other process uses it. redb's own locks would begin
 /// only after the verification, and on Linux they do not exclude a node of an earlier release.
 ///
+/// On a file system without locks, only the node's port excludes a second process.
+///
 /// Waits up to half a second for the lock. A child process inherits its parent's open files until
 /// it has started, so it can briefly hold the lock on a file that the parent has already closed.
 #[expect(
@@ -120,7 +142,7 @@ fn lock(file: &File) -> InternalResult<()> {
         match file.try_lock() {
             Ok(()) => return Ok(()),
             Err(TryLockError::WouldBlock) => thread::sleep(Duration::from_millis(10)),
-            Err(TryLockError::Error(error)) => return Err(InternalError::Io(error)),
+            Err(TryLockError::Error(error)) => return Ok(platform::optional(Err(error))?),
         }
     }
     Err(InternalError::InUse)

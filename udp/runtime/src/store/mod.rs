@@ -20,7 +20,6 @@ mod file;
 mod owner;
 
 use std::collections::BTreeMap;
-use std::fs;
 use std::path::{Path, PathBuf};
 
 use engine::sim::BootState;
@@ -36,8 +35,8 @@ use crate::clock_sync::Alignment;
 
 pub use error::StoreError;
 use error::{InternalError, InternalResult};
-pub use owner::Identity;
 use owner::Owner;
+pub use owner::{DiskSettings, Identity};
 
 /// Stable storage for the processes of one event loop.
 ///
@@ -271,19 +270,8 @@ impl Store {
 
     /// Creates a new file. `next_incarnation` is the lower bound on each process's next incarnation
     /// number.
-    #[expect(clippy::disallowed_methods, reason = "removes only the file that it created")]
     fn create(path: &Path, owner: &Owner, next_incarnation: u32) -> InternalResult<Store> {
-        let file = file::create(path)?;
-        let initialized = file::initialize(file)
-            .and_then(|database| Store::initialize(path, database, owner, next_incarnation));
-        let synced =
-            initialized.and_then(|store| file::sync_parent_directory(path).map(|()| store));
-        if synced.is_err() {
-            // Remove the incomplete file. If it remained, the next attempt to create the store
-            // would fail.
-            let _ = fs::remove_file(path);
-        }
-        synced
+        file::create(path, |database| Store::initialize(path, database, owner, next_incarnation))
     }
 
     /// Initializes a store in an empty database.
@@ -323,8 +311,10 @@ impl Store {
             Ok(())
         })?;
         let metadata_by_node = load_metadata(&database, owner)?;
-        // A crash may have occurred between the two transactions of a commit, so repeat the second,
-        // empty one.
+        // This commit also completes one that a crash has interrupted between its two transactions.
+        let change = begin_durable_write(&database)?;
+        owner.write_contents(&mut change.open_table(META)?)?;
+        change.commit()?;
         commit_empty(&database)?;
         Ok(Store::from_database(path, database, metadata_by_node))
     }

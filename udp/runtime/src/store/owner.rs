@@ -1,10 +1,14 @@
 //! The identity of a database, and its migration from earlier releases.
 
+use std::collections::BTreeMap;
+
 use engine::trace::UnreadableFormat;
 use kernel::id::NodeId;
+use kernel::invariant::LayerRef;
+use kernel::shape::Shape;
 use kernel::wire::{decode, encode};
 use redb::{ReadableTable, Table};
-use ron::Value;
+use serde::de::DeserializeOwned;
 
 use super::error::{InternalError, InternalResult};
 use crate::text;
@@ -17,11 +21,18 @@ const OWNER: &str = "owner";
 /// The key of the protocol and the links. A file of an earlier release lacks it, and never gets it,
 /// because a start with the wrong links would then lock out the right ones.
 const STACK: &str = "stack";
+/// The key of the [`DiskSettings`]. A file that lacks one of them gets it at its next start.
+const DISK_SETTINGS: &str = "disk_settings";
+/// The key of the [`Shape`] of the stored values, as of the latest start.
+const DISK_SHAPE: &str = "disk_shape";
+
+/// The settings on which the meaning of a disk depends, by name, each with its value if it has one.
+pub type DiskSettings = BTreeMap<String, Option<String>>;
 
 type OwnerRecord = (u32, String, String, Vec<NodeId>);
 
 /// The cluster, protocol and links that own a storage file.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug)]
 pub struct Identity {
     /// The name of the cluster.
     pub cluster: String,
@@ -31,8 +42,12 @@ pub struct Identity {
     pub links: String,
     /// The protocol with its settings, which identifies the files that state nothing else.
     pub settings: String,
-    /// The names of the settings that must have the same values as when the file was created.
-    pub disk_settings: &'static [&'static str],
+    /// The settings that must have the same values as when the file was created.
+    pub disk_settings: DiskSettings,
+    /// Finds a setting by its name in a text such as `settings`, for a file that states nothing else.
+    pub find_setting: fn(&str, &str) -> Option<String>,
+    /// The shape of the stored values.
+    pub disk_shape: Shape,
 }
 
 impl Identity {
@@ -44,8 +59,37 @@ impl Identity {
             protocol: protocol.to_owned(),
             links: String::new(),
             settings: protocol.to_owned(),
-            disk_settings: &[],
+            disk_settings: DiskSettings::new(),
+            find_setting: |_, _| None,
+            disk_shape: Shape::Unknown,
         }
+    }
+
+    /// Adds the disk settings that a layer has in a cluster of this size.
+    pub fn add_layer(&mut self, layer: LayerRef<'_>, nodes: u32) {
+        for (name, value) in layer.disk_settings(nodes) {
+            self.disk_settings.insert(name.to_owned(), Some(value.to_string()));
+        }
+    }
+
+    /// Fails unless the settings are `recorded`, or else those in the file's text of all settings.
+    fn verify_settings(&self, recorded: &DiskSettings, text: &str) -> InternalResult<()> {
+        for (name, expected) in &self.disk_settings {
+            let found = match (recorded.get(name), (self.find_setting)(text, name)) {
+                (Some(found), _) => found.clone(),
+                // Neither text has the default, which can depend on the number of nodes.
+                (None, None) if (self.find_setting)(&self.settings, name).is_none() => continue,
+                (None, found) => found,
+            };
+            if found != *expected {
+                let [expected, found] = [expected, &found].map(|value| match value {
+                    Some(value) => text::sanitize(&format!("`{name}: {value}`")),
+                    None => format!("no `{name}`"),
+                });
+                return Err(InternalError::SettingChanged { expected, found });
+            }
+        }
+        Ok(())
     }
 }
 
@@ -58,11 +102,26 @@ pub(super) struct Owner {
 
 impl Owner {
     /// Records this owner.
-    pub(super) fn write(&self, meta: &mut Table<'_, &str, &[u8]>) -> InternalResult<()> {
+    pub(super) fn write(
+        &self,
+        meta: &mut Table<'_, &'static str, &'static [u8]>,
+    ) -> InternalResult<()> {
         let Identity { cluster, protocol, links, settings, .. } = self.identity.clone();
         let record: OwnerRecord = (FORMAT, cluster, settings, self.nodes.clone());
         meta.insert(OWNER, encode(&record).as_slice())?;
         meta.insert(STACK, encode(&(protocol, links)).as_slice())?;
+        self.write_contents(meta)
+    }
+
+    /// Records how this owner interprets the contents of a file that it has verified.
+    pub(super) fn write_contents(
+        &self,
+        meta: &mut Table<'_, &'static str, &'static [u8]>,
+    ) -> InternalResult<()> {
+        let mut settings: DiskSettings = read(meta, DISK_SETTINGS)?.unwrap_or_default();
+        settings.extend(self.identity.disk_settings.clone());
+        meta.insert(DISK_SETTINGS, encode(&settings).as_slice())?;
+        meta.insert(DISK_SHAPE, encode(&self.identity.disk_shape).as_slice())?;
         Ok(())
     }
 
@@ -85,24 +144,29 @@ impl Owner {
             decode(record.value()).ok_or_else(invalid)?;
         let own = &self.identity;
         compare("cluster", &own.cluster, &cluster)?;
-        match meta.get(STACK)? {
-            Some(stack) => {
-                let (protocol, links): (String, String) =
-                    decode(stack.value()).ok_or_else(invalid)?;
+        match read::<(String, String)>(meta, STACK)? {
+            Some((protocol, links)) => {
                 compare("protocol", &own.protocol, &protocol)?;
                 compare("kind of links", &own.links, &links)?;
             }
             None => compare("protocol", protocol_in(&own.settings), protocol_in(&settings))?,
         }
-        for name in own.disk_settings {
-            let expected = describe_setting(&own.settings, name)?;
-            let found = describe_setting(&settings, name)?;
-            if expected != found {
-                return Err(InternalError::SettingChanged { expected, found });
-            }
+        own.verify_settings(&read(meta, DISK_SETTINGS)?.unwrap_or_default(), &settings)?;
+        compare("set of nodes", &list(&self.nodes), &list(&nodes))?;
+        match own.disk_shape.conflict_with(&read(meta, DISK_SHAPE)?.unwrap_or_default()) {
+            Some(conflict) => Err(InternalError::TypeChanged(text::sanitize(&conflict))),
+            None => Ok(()),
         }
-        compare("set of nodes", &list(&self.nodes), &list(&nodes))
     }
+}
+
+/// Returns a record that a file of an earlier release can lack.
+fn read<T: DeserializeOwned>(
+    meta: &impl ReadableTable<&'static str, &'static [u8]>,
+    key: &str,
+) -> InternalResult<Option<T>> {
+    let invalid = || InternalError::corrupted("the owner record is invalid");
+    meta.get(key)?.map(|record| decode(record.value()).ok_or_else(invalid)).transpose()
 }
 
 /// Returns the part of a protocol's text that identifies it: its name, or for Python the name of its
@@ -116,32 +180,6 @@ fn protocol_in(settings: &str) -> &str {
         }
         Some((name, _)) if name.chars().all(char::is_alphanumeric) => name,
         _ => settings,
-    }
-}
-
-/// Describes the values of a numeric setting in a protocol's text, as in `` `table: 2` ``.
-fn describe_setting(settings: &str, name: &str) -> InternalResult<String> {
-    let settings = ron::from_str(settings)
-        .map_err(|_| InternalError::corrupted("the protocol's settings are invalid"))?;
-    let values = find_numbers(&settings, name);
-    if values.is_empty() {
-        return Ok(format!("no `{name}`"));
-    }
-    Ok(format!("`{name}: {}`", values.join(", ")))
-}
-
-/// Returns the value of each numeric field with this name, at any depth.
-fn find_numbers(value: &Value, name: &str) -> Vec<String> {
-    let find_in_field = |field: (&Value, &Value)| match field {
-        (Value::String(key), Value::Number(number)) if key == name => {
-            vec![number.into_f64().to_string()]
-        }
-        (_, nested) => find_numbers(nested, name),
-    };
-    match value {
-        Value::Map(fields) => fields.iter().flat_map(find_in_field).collect(),
-        Value::Seq(items) => items.iter().flat_map(|item| find_numbers(item, name)).collect(),
-        _ => Vec::new(),
     }
 }
 

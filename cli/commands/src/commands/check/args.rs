@@ -30,7 +30,7 @@ pub struct CheckArgs {
     pub shrink: Option<String>,
     /// Number of runs per scenario, or their seeds: `--seeds 1001..=5000`, `--seeds 1,5,9` [default:
     /// as many as take about ten seconds of one core, or longer with Python and programs]
-    #[arg(long, value_name = "SEEDS")]
+    #[arg(long, value_name = "SEEDS", value_parser = parse_seeds)]
     pub seeds: Option<SearchSeeds>,
     /// Time budget for the whole command, instead of a number of runs: `--for 60s`. Implies
     /// `--keep-going`
@@ -87,6 +87,11 @@ pub struct CheckArgs {
     /// Directory in which runs are saved
     #[arg(long = "runs-dir", value_name = "DIR", default_value = "runs")]
     pub runs: PathBuf,
+}
+
+fn parse_seeds(text: &str) -> Result<SearchSeeds, String> {
+    format::check_seed_separators(text)?;
+    text.parse()
 }
 
 impl CheckArgs {

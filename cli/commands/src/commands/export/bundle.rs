@@ -2,6 +2,8 @@
 
 use std::collections::BTreeSet;
 use std::path::{Display, Path};
+use std::{fs, io};
+use udp::recording::{RecordingReader, RecordingWriter};
 
 use format::Trust;
 use frontend::console::Console;
@@ -15,6 +17,21 @@ use super::ExportArgs;
 use crate::args::event_filter::EventFilter;
 use crate::output::write::{check_overwrite, write_file};
 use crate::saved::directory::{containing_run_dir, default_file_stem, load_scenario};
+
+/// Returns a recording with the scenario of a bundle, and without the path of the original.
+fn read_recording(path: &Path, scenario: &str) -> io::Result<Vec<u8>> {
+    let (mut header, entries) = RecordingReader::open(path)?;
+    scenario.clone_into(&mut header.scenario);
+    header.file = Path::new(&header.file).file_name().unwrap_or_default().display().to_string();
+    let directory = tempfile::tempdir()?;
+    let copy = directory.path().join("copy");
+    let mut writer = RecordingWriter::with_heartbeat(&copy, header, entries.heartbeat())?;
+    for entry in entries {
+        writer.write(&entry?)?;
+    }
+    writer.flush()?;
+    fs::read(copy)
+}
 
 /// Writes a run and its input files to a bundle.
 pub(super) fn export_bundle(
@@ -39,7 +56,8 @@ pub(super) fn export_bundle(
     let (sources, scenario) = load_scenario(registry, received, &path)?;
     let name = output.file_name().unwrap_or_default().to_string_lossy();
     let reproduce = format!("{} run {}", program_name(), shell_quote(&name));
-    let bundle = pack(&dir, &scenario, &sources, &reproduce).map_err(Error::read)?;
+    let bundle =
+        pack(&dir, &scenario, &sources, &reproduce, read_recording).map_err(Error::read)?;
     let outside = bundle.contents.iter().filter(|it| it.is_outside).flat_map(|it| &it.origin);
     let outside: String = outside.map(|path| format!("\n  {}", display(path))).collect();
     if !outside.is_empty() && !args.allow_outside_files {

@@ -46,7 +46,9 @@ pub(super) fn merge(
         }
         return Ok(exit);
     }
-    let gap = match u32::try_from(missing.clone().count()).unwrap_or(u32::MAX) {
+    let gap = match merged.shards
+        - u32::try_from(completed.range(1..=merged.shards).count()).unwrap_or(merged.shards)
+    {
         0 => None,
         missing => Some(Gap::MissingShards { missing, total: merged.shards }),
     };

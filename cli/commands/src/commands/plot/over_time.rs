@@ -136,14 +136,14 @@ fn to_csv(columns: &[(String, Vec<Point>)]) -> String {
             row.push(point.y.to_string());
         }
     }
-    let names: Vec<&str> = columns.iter().map(|(name, _)| name.as_str()).collect();
-    let mut text = format!("time_ms,{}\n", names.join(","));
-    for (time, mut row) in rows {
+    let names = columns.iter().map(|(name, _)| name.clone());
+    let to_row = |(time, mut row): (u64, Vec<String>)| {
         row.resize(columns.len(), String::new());
-        let ms = f64::from_bits(time) / 1e6;
-        text.push_str(&format!("{ms},{}\n", row.join(",")));
-    }
-    text
+        row.insert(0, (f64::from_bits(time) / 1e6).to_string());
+        row
+    };
+    let header = ["time_ms".to_owned()].into_iter().chain(names).collect();
+    viz::Table { header, rows: rows.into_iter().map(to_row).collect() }.csv()
 }
 
 /// A trace sink that keeps only the start and end events of faults.

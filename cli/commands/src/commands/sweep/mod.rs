@@ -391,8 +391,8 @@ impl<'a> Sweep<'a> {
         if ids.len() == self.plan.runs.len() {
             return Ok(());
         }
-        let error = "two points of this sweep are the same scenario (is a swept parameter set by \
-            --set, too?)";
+        let error = "two points of this sweep are the same scenario: their values or files are equal, or \
+            --set also sets the swept parameter";
         Err(Error::usage(error))
     }
 

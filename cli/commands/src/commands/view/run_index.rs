@@ -24,6 +24,18 @@ const MAX_RUNS: usize = 200;
 /// Returns whether a directory contains run directories.
 pub fn is_runs_directory(dir: &Path) -> bool {
     dir.join(INDEX).is_file()
+        || !dir.join("result.json").exists() && dir.join("..").join(INDEX).is_file()
+}
+
+/// Returns the index that lists the runs in `dir`, and the start of their names in it. The runs of
+/// one scenario are in the index of its parent.
+fn read_index(dir: &Path) -> io::Result<(String, String)> {
+    if dir.join(INDEX).is_file() {
+        return Ok((fs::read_to_string(dir.join(INDEX))?, String::new()));
+    }
+    let scenario = fs::canonicalize(dir)?;
+    let prefix = format!("{}/", scenario.file_name().unwrap_or_default().display());
+    Ok((fs::read_to_string(scenario.with_file_name(INDEX))?, prefix))
 }
 
 /// Lists the runs in `root`, newest first. For each run with at most `max_events` events, writes a
@@ -36,12 +48,12 @@ pub fn index_runs(
     (viewer_dir, link_prefix): (&OutputPath, &str),
     max_events: f64,
 ) -> Result<RunLinks, Error> {
-    let index = fs::read_to_string(root.join(INDEX)).map_err(Error::read)?;
+    let (index, prefix) = read_index(root).map_err(Error::read)?;
     let mut seen = BTreeSet::new();
     let mut points = Vec::new();
     for line in index.lines().rev() {
         let line: Value = serde_json::from_str(line).unwrap_or_default();
-        let Some(name) = line["run"].as_str() else {
+        let Some(name) = line["run"].as_str().and_then(|name| name.strip_prefix(&prefix)) else {
             continue;
         };
         // A repeated run is listed once, and deleted runs are skipped.

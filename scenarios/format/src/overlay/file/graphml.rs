@@ -81,7 +81,8 @@ pub(super) fn read(text: &str) -> Result<ParsedGraph, TopologyError> {
         let id = key.attribute("id").unwrap_or_default();
         let name = key.attribute("attr.name").unwrap_or(id);
         if let Some(rank) = weight_rank(name) {
-            let format = WeightFormat::from_name(name);
+            let format =
+                WeightFormat::from_name(name).map_err(|message| line_error(line(key), message))?;
             keys.insert(id, ((rank, name), format));
             if let Some(default) = children(key, "default").next() {
                 let weight =

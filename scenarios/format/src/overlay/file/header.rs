@@ -16,14 +16,14 @@ const TITLE_ROWS_MAX: usize = 10;
 pub(super) struct Columns {
     pub(super) from: usize,
     pub(super) to: usize,
-    pub(super) weight: Option<(usize, WeightFormat)>,
+    pub(super) weight: Option<usize>,
     /// The number of columns in the header, if there is one.
     pub(super) width: Option<usize>,
 }
 
 impl Default for Columns {
     fn default() -> Columns {
-        Columns { from: 0, to: 1, weight: Some((2, WeightFormat::from_name(""))), width: None }
+        Columns { from: 0, to: 1, weight: Some(2), width: None }
     }
 }
 
@@ -44,12 +44,11 @@ impl Columns {
             .first()
             .copied()
             .filter(|it| others.len() == 1 && !is_other_quantity(cells[*it])));
-        let weight = weight.map(|index| (index, WeightFormat::from_name(cells[index])));
         Some(Columns { from, to, weight, width: Some(cells.len()) })
     }
 
     pub(super) fn uses(&self, index: usize) -> bool {
-        [Some(self.from), Some(self.to), self.weight.map(|(index, _)| index)].contains(&Some(index))
+        [Some(self.from), Some(self.to), self.weight].contains(&Some(index))
     }
 }
 
@@ -60,7 +59,7 @@ fn position(cells: &[&str], names: &[&str]) -> Option<usize> {
 
 /// Returns whether a cell is a number, a duration or the start of NetworkX's attributes.
 fn is_data(cell: &str) -> bool {
-    WeightFormat::from_name("").parse(cell).is_some() || cell.starts_with('{')
+    WeightFormat::PLAIN.parse(cell).is_some() || cell.starts_with('{')
 }
 
 /// Returns whether the first two cells of a row are single letters, as in `u v`.

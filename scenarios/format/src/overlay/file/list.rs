@@ -59,12 +59,17 @@ pub(super) fn read(text: &str) -> Result<ParsedGraph, TopologyError> {
     let titles = find_header(&table, delimiter.is_some())?;
     let table = table.body(titles.unwrap_or(0));
     let mut rows = table.rows();
-    let mut parsed = ParsedGraph::default();
+    let mut parsed = ParsedGraph { is_list: true, ..ParsedGraph::default() };
     let mut widths = RowWidths::default();
     let mut columns = Columns::default();
+    let mut format = WeightFormat::PLAIN;
     let header = titles.and_then(|_| rows.next());
     if let Some((line, header)) = &header {
         columns = Columns::of_header(header).unwrap_or_default();
+        if let Some(name) = columns.weight.and_then(|index| header.get(index)) {
+            format = WeightFormat::from_name(name).map_err(|message| line_error(*line, message))?;
+            parsed.weight_name = Some((*name).to_owned());
+        }
         widths.check(header, *line)?;
         let unused = header.iter().enumerate().filter(|(index, _)| !columns.uses(*index));
         parsed.ignore(unused.map(|(_, name)| *name));
@@ -84,14 +89,20 @@ pub(super) fn read(text: &str) -> Result<ParsedGraph, TopologyError> {
             (Some(from), Some(to)) => {
                 widths.check(&cells, line)?;
                 let column =
-                    columns.weight.and_then(|(index, format)| Some((format, cell(index)?)));
+                    columns.weight.and_then(cell).map(|text| parse_weight(format, text, delimiter));
                 let ranked = attributes.iter().filter_map(|it| Some((weight_rank(it.0)?, it)));
-                let attribute =
-                    ranked.min().map(|(_, (name, text))| (WeightFormat::from_name(name), *text));
+                let attribute = ranked.min().map(|(_, (name, text))| {
+                    parse_weight(WeightFormat::from_name(name)?, text, delimiter)
+                });
                 let weight = column
                     .or(attribute)
-                    .map(|(format, text)| parse_weight(format, text, delimiter));
-                let weight = weight.transpose().map_err(|message| line_error(line, message))?;
+                    .transpose()
+                    .map_err(|message| line_error(line, message))?;
+                if weight.is_none()
+                    && columns.weight.is_some_and(|index| header.is_some() || index < cells.len())
+                {
+                    parsed.empty_cell.get_or_insert(line);
+                }
                 parsed.add_edge(from, to, weight);
             }
             _ => return Err(line_error(line, "an edge needs two endpoints, as in `0 1`")),
@@ -112,10 +123,10 @@ fn is_lone_node(cell: &str) -> bool {
 fn split_words(text: &str) -> Result<Table, LineError> {
     let mut table = Table::default();
     for (line, content) in (1..).zip(text.lines().map(without_comment)) {
-        if content.matches('"').count() % 2 == 1 {
+        let edge = split_attributes(content).0;
+        if edge.matches('"').count() % 2 == 1 {
             return Err((line, "a quote is never closed".to_owned()));
         }
-        let edge = split_attributes(content).0;
         let spaces = chars_outside_quotes(edge).filter(|(_, c)| c.is_whitespace());
         let mut start = 0;
         let mut words = Vec::new();
@@ -212,7 +223,12 @@ fn before_comment(line: &str, is_comment: impl Fn(usize) -> bool) -> &str {
     }
     let starts_word =
         |index: usize| line[..index].chars().next_back().is_none_or(char::is_whitespace);
-    let mut signs = chars_outside_quotes(line).filter(|(_, c)| *c == '#').map(|(index, _)| index);
+    let attributes = chars_outside_quotes(line).find(|(_, next)| *next == '{');
+    let (edge, attributes) = line.split_at(attributes.map_or(line.len(), |(index, _)| index));
+    let in_attributes =
+        chars_outside_strings(attributes).map(|(index, next)| (edge.len() + index, next));
+    let characters = chars_outside_quotes(edge).chain(in_attributes);
+    let mut signs = characters.filter(|(_, next)| *next == '#').map(|(index, _)| index);
     signs.find(|it| starts_word(*it) && is_comment(*it)).map_or(line, |index| &line[..index])
 }
 
@@ -233,10 +249,36 @@ fn split_attributes(line: &str) -> (&str, Vec<(&str, &str)>) {
     let Some((edge, attributes)) = inside else {
         return (line, Vec::new());
     };
-    let pairs = attributes.split(',').filter_map(|pair| pair.split_once(':'));
+    let mut depth = 0;
+    let commas = chars_outside_strings(attributes).filter(|(_, next)| {
+        depth += i32::from("([{".contains(*next)) - i32::from(")]}".contains(*next));
+        *next == ',' && depth == 0
+    });
+    let mut start = 0;
+    let pairs = commas.map(|(index, _)| index).chain([attributes.len()]).filter_map(|end| {
+        let pair = &attributes[std::mem::replace(&mut start, end + 1)..end];
+        let (colon, _) = chars_outside_strings(pair).find(|(_, next)| *next == ':')?;
+        Some((&pair[..colon], &pair[colon + 1..]))
+    });
     let pairs = pairs.map(|(name, value)| {
         let quotes = [' ', '\'', '"'];
         (name.trim_matches(quotes), value.trim_matches(quotes))
     });
     (edge, pairs.collect())
+}
+
+/// Returns the characters that are outside Python's string literals, with their byte offsets.
+fn chars_outside_strings(text: &str) -> impl Iterator<Item = (usize, char)> {
+    let mut quote = None;
+    let mut is_escaped = false;
+    text.char_indices().filter(move |&(_, next)| {
+        let was_outside = quote.is_none();
+        match quote {
+            None if matches!(next, '"' | '\'') => quote = Some(next),
+            Some(open) if next == open && !is_escaped => quote = None,
+            _ => (),
+        }
+        is_escaped = next == '\\' && !is_escaped;
+        was_outside && quote.is_none()
+    })
 }

@@ -15,6 +15,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use kernel::id::NodeId;
 use kernel::overlay::Overlay;
+use kernel::summary::pluralize;
 use kernel::time::SimDuration;
 
 use super::{TopologyError, check_link_limit};
@@ -31,6 +32,10 @@ pub struct GraphFile {
     pub weights: BTreeMap<(NodeId, NodeId), Weight>,
     /// Two nodes whose parallel edges have different weights without a unit, if there are any.
     conflict: Option<String>,
+    /// The first line whose cell for a weight is empty.
+    empty_cell: Option<u32>,
+    /// The nodes, the edges and the source of the weights, in words.
+    summary: String,
     /// Notes for the user about ignored edges and attributes.
     pub notes: Vec<String>,
 }
@@ -44,6 +49,13 @@ struct ParsedGraph {
     directed: bool,
     /// The names of the node and edge attributes that have no effect on the simulation.
     ignored: BTreeSet<String>,
+    /// The first column or attribute that holds weights.
+    weight_name: Option<String>,
+    /// The first line whose cell for a weight is empty.
+    empty_cell: Option<u32>,
+    /// Whether the file is a list or a table, for which no specification makes the case of a name
+    /// significant.
+    is_list: bool,
 }
 
 /// An edge between two node indices. Edges store indices rather than names, because a short DOT
@@ -93,10 +105,21 @@ impl GraphFile {
         if let Some(ends) = &self.conflict {
             return Err(parallel_edges_error(ends));
         }
+        if let Some(line) = self.empty_cell.filter(|_| !self.weights.is_empty()) {
+            return Err(empty_cell_error(line));
+        }
         if self.latencies(Some(per_weight)).len() < self.weights.len() {
             return Err(file_error("a weight times `per_weight` is too long for a delay"));
         }
         Ok(())
+    }
+
+    /// Describes the graph, given the delays of its channels.
+    pub(crate) fn describe(&self, delays: &BTreeMap<(NodeId, NodeId), SimDuration>) -> String {
+        match delays.values().min().zip(delays.values().max()) {
+            Some((min, max)) => format!("{}; delays from {min} to {max}", self.summary),
+            None => format!("{}; no delays", self.summary),
+        }
     }
 
     /// Returns the latency of each weighted channel. Weights without a unit are multiplied by
@@ -147,6 +170,9 @@ impl ParsedGraph {
     fn ignore_all_but_weight<'a>(&mut self, attributes: impl Iterator<Item = &'a str> + Clone) {
         let ranked = attributes.clone().filter_map(|name| Some((weight_rank(name)?, name)));
         let weight = ranked.min().map(|(_, name)| name);
+        if self.weight_name.is_none() {
+            self.weight_name = weight.map(str::to_owned);
+        }
         self.ignore(attributes.filter(|name| Some(*name) != weight));
     }
 
@@ -168,6 +194,15 @@ impl ParsedGraph {
             let name = sanitize(name);
             let message = format!("`{name}` is also written without `.0`; give each node one name");
             return Err(file_error(message));
+        }
+        let twins = crate::table::find_case_twins(&names);
+        if let Some(message) = twins.as_ref().filter(|_| self.is_list) {
+            return Err(file_error(format!("{message}; give each node one name")));
+        }
+        let has_delays =
+            self.edges.iter().any(|edge| matches!(edge.weight, Some(Weight::Delay(_))));
+        if let Some(line) = self.empty_cell.filter(|_| has_delays) {
+            return Err(empty_cell_error(line));
         }
         let numbers = assign_node_ids(&names);
         let count = u32::try_from(numbers.len()).unwrap_or(u32::MAX);
@@ -207,6 +242,7 @@ impl ParsedGraph {
                 }
             }
         }
+        let summary = self.summarize(count, pairs.len(), !weights.is_empty());
         let overlay = if self.directed {
             Overlay::from_arcs(count, pairs)
         } else {
@@ -220,6 +256,7 @@ impl ParsedGraph {
                 "self-loops",
             ),
             ignored_edges_note(&duplicates, describe, "a duplicate edge", "duplicate edges"),
+            twins.map(|message| format!("{message}, and are two nodes")),
             (!self.ignored.is_empty()).then(|| {
                 let names: Vec<&str> = self.ignored.iter().map(String::as_str).collect();
                 format!(
@@ -237,8 +274,29 @@ impl ParsedGraph {
                 "the file has {count} node{plural_suffix}, but `nodes` is {nodes}: {help}"
             )));
         }
-        Ok(GraphFile { overlay, weights, conflict, notes: notes.into_iter().flatten().collect() })
+        let notes = notes.into_iter().flatten().collect();
+        Ok(GraphFile { overlay, weights, conflict, empty_cell: self.empty_cell, summary, notes })
     }
+
+    fn summarize(&self, nodes: u32, edges: usize, has_weights: bool) -> String {
+        let kind = if self.directed { "directed edge" } else { "undirected edge" };
+        let mut summary =
+            format!("{}, {}", pluralize(nodes.into(), "node"), pluralize(edges as u64, kind));
+        if let Some(name) = self.weight_name.as_ref().filter(|_| has_weights)
+            && let Ok(format) = WeightFormat::from_name(name)
+        {
+            summary += &format!("; `{}` has {}", sanitize(name), format.direction().describe());
+        }
+        let unweighted = self.edges.iter().filter(|edge| edge.weight.is_none()).count();
+        if has_weights && unweighted > 0 {
+            summary += &format!("; {} without a weight", pluralize(unweighted as u64, "edge"));
+        }
+        summary
+    }
+}
+
+fn empty_cell_error(line: u32) -> TopologyError {
+    line_error(line, "the delay of this edge is missing; write 0 for none, or remove the edge")
 }
 
 fn parallel_edges_error(ends: &str) -> TopologyError {

@@ -2,6 +2,7 @@
 
 use kernel::time::SimDuration;
 
+use crate::heading::{Direction, Heading};
 use crate::overlay::TopologyError;
 use crate::syntax::message_text::sanitize_input;
 use crate::table::decimal_comma_error;
@@ -45,51 +46,44 @@ pub enum Weight {
 /// long.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) struct WeightFormat {
-    /// Nanoseconds per unit if the name ends in a unit, as `latency_ms` does.
-    unit: Option<f64>,
-    /// Whether the values are round-trip times. If so, the delay in each direction is half the
-    /// value.
-    round_trip: bool,
+    heading: Heading,
     /// Whether the attribute often holds free text, which is then no weight.
     allows_text: bool,
 }
 
 impl WeightFormat {
-    pub(super) fn from_name(name: &str) -> WeightFormat {
-        let name = name.to_lowercase();
-        let words =
-            Vec::from_iter(name.split(|c: char| !c.is_alphanumeric()).filter(|it| !it.is_empty()));
-        let unit = match words.last().copied().unwrap_or_default() {
-            "ns" => Some(1.0),
-            "us" | "µs" | "μs" => Some(1e3),
-            "ms" => Some(1e6),
-            "s" if name.len() > 1 => Some(1e9),
-            _ => None,
+    /// The format of a column without a name.
+    pub(super) const PLAIN: WeightFormat =
+        WeightFormat { heading: Heading { unit: None, direction: None }, allows_text: false };
+
+    /// Fails if the name is ambiguous.
+    pub(super) fn from_name(name: &str) -> Result<WeightFormat, String> {
+        let has_prefix = |prefix: &str| {
+            name.get(..prefix.len()).is_some_and(|start| start.eq_ignore_ascii_case(prefix))
         };
-        WeightFormat {
-            unit,
-            round_trip: words
-                .iter()
-                .any(|word| ["rtt", "ping", "round", "roundtrip"].contains(word)),
-            allows_text: name.starts_with("value") || name.starts_with("label"),
-        }
+        let allows_text = has_prefix("value") || has_prefix("label");
+        Ok(WeightFormat { heading: Heading::parse(name)?, allows_text })
+    }
+
+    pub(super) fn direction(self) -> Direction {
+        self.heading.direction.unwrap_or(Direction::OneWay)
     }
 
     /// Parses a finite, non-negative number, or a duration with its own unit such as `12ms`.
     pub(super) fn parse(self, text: &str) -> Option<Weight> {
         let text = text.trim();
+        let delays = self.direction().delays();
         let total = match text.parse::<SimDuration>() {
             Ok(duration) => duration,
             Err(_) => {
                 let number = text.parse().ok().filter(|it: &f64| it.is_finite() && *it >= 0.0)?;
-                match self.unit {
-                    Some(unit) => duration_from_nanos(number * unit)?,
-                    None => return Some(Weight::Unitless(number)),
+                match self.heading.unit {
+                    Some(unit) => duration_from_nanos(number * unit.as_nanos() as f64)?,
+                    None => return Some(Weight::Unitless(number / f64::from(delays))),
                 }
             }
         };
-        let divisor = if self.round_trip { 2 } else { 1 };
-        Some(Weight::Delay(SimDuration::from_nanos(total.as_nanos() / divisor)))
+        Some(Weight::Delay(SimDuration::from_nanos(total.as_nanos() / u64::from(delays))))
     }
 
     /// Parses the value of an attribute, which can be empty.
@@ -116,7 +110,7 @@ pub(super) fn invalid_weight(text: &str) -> String {
 
 /// Parses the value of the attribute `name`, which holds weights.
 pub(super) fn parse_weight(name: &str, text: &str) -> Result<Option<Weight>, String> {
-    WeightFormat::from_name(name).read(text)
+    WeightFormat::from_name(name)?.read(text)
 }
 
 /// Returns the weight of the edge on `line`, given its attributes. Fails if the weight attribute

@@ -80,7 +80,8 @@ pub struct BundledFile {
 }
 
 /// Packs a run directory into a bundle. `reproduce_command` is the command that reproduces the run
-/// from the bundle.
+/// from the bundle. `read_recording` returns a recording with the bundle's scenario in place of its
+/// own, which has paths of this machine.
 ///
 /// # Errors
 /// Fails if a file cannot be read or the run is too large. The error message includes the path.
@@ -89,15 +90,19 @@ pub fn pack(
     scenario: &Scenario,
     sources: &Sources,
     reproduce_command: &str,
+    read_recording: impl Fn(&Path, &str) -> io::Result<Vec<u8>>,
 ) -> io::Result<PackedBundle> {
     let (text, files) = scenario.resolved_with_files(sources)?;
+    let text = without_program_directories(text, scenario);
     let mut stored = StoredReport::read(directory)?;
+    let report = without_program_directories(serde_json::to_string(&stored.report)?, scenario);
+    stored.report = serde_json::from_str(&report)?;
     let manifest =
         BundleManifest { program: env!("CARGO_PKG_VERSION"), model: stored.model_version };
     // The manifest comes first, so that it identifies the archive.
     let mut entries: Vec<Entry> = vec![
         (MANIFEST_FILE.to_owned(), serde_json::to_vec(&manifest)?),
-        (RESOLVED.to_owned(), text.into_bytes()),
+        (RESOLVED.to_owned(), text.clone().into_bytes()),
     ];
     // Replace the stored `reproduce` command, because it refers to a file that the bundle's
     // recipient does not have.
@@ -107,7 +112,8 @@ pub fn pack(
     let names = sorted_file_names(directory)?.into_iter();
     let names = names.filter(|name| OPTIONAL_FILES.contains(&name.as_str()) || is_recording(name));
     for name in names {
-        let content = read(&directory.join(&name))?;
+        let path = directory.join(&name);
+        let content = if is_recording(&name) { read_recording(&path, &text) } else { read(&path) }?;
         entries.push((name, content));
     }
     entries.extend(files);
@@ -118,6 +124,28 @@ pub fn pack(
     }
     let contents = list_contents(directory, scenario, &entries);
     Ok(PackedBundle { archive: archive::write(&entries)?, contents })
+}
+
+/// Makes the quoted paths in a text relative to the directory of their program. The recipient has
+/// another one, and this one can reveal the names of people and projects.
+fn without_program_directories(mut text: String, scenario: &Scenario) -> String {
+    for program in scenario.protocol.programs() {
+        let directory = Path::new(".").join(&program.directory);
+        let spellings = [dunce::canonicalize(&directory), std::path::absolute(&directory)];
+        for spelling in spellings.into_iter().flatten() {
+            let quote = |path: &Path| serde_json::Value::from(path.to_string_lossy()).to_string();
+            let prefix = quote(&spelling.join(""));
+            let prefix = prefix.trim_end_matches('"');
+            // In JSON, the text of a protocol has escaped quotes.
+            let whole = quote(&spelling);
+            let escaped = format!("{}\\\"", whole.trim_end_matches('"'));
+            text = text.replace(&whole, "\".\"").replace(&escaped, "\".\\\"");
+            if spelling.parent().is_some() {
+                text = text.replace(prefix, "\"./");
+            }
+        }
+    }
+    text
 }
 
 fn list_contents(directory: &Path, scenario: &Scenario, entries: &[Entry]) -> Vec<BundledFile> {

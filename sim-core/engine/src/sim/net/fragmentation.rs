@@ -1,5 +1,6 @@
 //! The size of packets and messages. The UDP runtime has the same limits.
 
+use kernel::canonical::Digest;
 use kernel::id::NodeId;
 
 use super::copy::Transit;
@@ -17,6 +18,17 @@ pub const DEFAULT_MTU: u32 = 1_200;
 /// The bytes of each packet that are not available to its message. This is the size of the IPv6 and
 /// UDP headers, and about that of the UDP runtime's own framing.
 const PACKET_HEADER_BYTES: u32 = 48;
+
+/// The typical size of the UDP runtime's framing of a message that has a datagram to itself.
+const FRAMING_BYTES: u64 = 38;
+
+/// Returns the bytes of the datagrams that carry an encoded message of `wire_size` bytes.
+#[must_use]
+#[inline]
+pub const fn datagram_bytes(wire_size: u64) -> u64 {
+    let capacity = DEFAULT_MTU as u64 - FRAMING_BYTES;
+    wire_size + (wire_size / capacity + 1) * FRAMING_BYTES
+}
 
 /// The bytes of a message in one packet if the network has no MTU, as in TCP over Ethernet.
 const STREAM_PACKET_BYTES: u32 = 1_460;
@@ -50,6 +62,19 @@ impl NetworkModel {
             Some(has_own_headers) if has_own_headers(message.frame_kind()) => 0,
             _ => self.header_bytes,
         }
+    }
+
+    /// Returns whether the protocol or its links model TCP, whose messages state their own sizes.
+    #[must_use]
+    #[inline]
+    pub fn models_tcp(&self) -> bool {
+        self.header_bytes == 0 || self.has_own_headers.is_some()
+    }
+
+    /// Returns the bytes that one copy of a message adds to the metric `bytes`.
+    #[inline]
+    pub(crate) fn sent_bytes(&self, digest: &Digest) -> u64 {
+        if self.models_tcp() { digest.size.into() } else { datagram_bytes(digest.wire_size.into()) }
     }
 
     /// Returns the packets of a message of `size` bytes.
