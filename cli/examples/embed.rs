@@ -25,24 +25,29 @@ impl Port for ChatPort {
     type Indication = Arrival<Text>;
 }
 
-impl Protocol for Chat {
-    type Offers = ChatPort;
-    type Needs = Link<Text, Reliable>;
-    type Timer = Never;
-    type Disk = ();
+#[defaults]
+impl Node for Chat {
+    const INFO: ProtocolInfo = ProtocolInfo::new("Chat", "a chat among all nodes");
+    type Message = Text;
+    type Links = Reliable;
+    type Port = ChatPort;
 
-    fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
-        match event {
-            Event::Boot(_) => (),
-            Event::Request(text) => fx.send(Group::Others, text),
-            Event::Indication(arrival) => fx.indicate(arrival),
-        }
+    fn start(_disk: (), _cx: &Context<Self>) -> Self {
+        Chat
+    }
+
+    fn on_request(&mut self, text: Text, cx: &Context<Self>) {
+        cx.send(Group::Others, text);
+    }
+
+    fn on_message(&mut self, from: NodeId, msg: Text, cx: &Context<Self>) {
+        cx.indicate(Arrival { from, msg });
     }
 }
 
 /// Builds a node's protocol stack: the chat protocol over a reliable link.
-fn chat() -> impl Node<Offers = ChatPort> {
-    Chat.over(ReliableLink::new(RetransmissionConfig::default()))
+fn chat(node: NodeId) -> impl NetworkStack<Offers = ChatPort> {
+    Chat::protocol((), node).over(ReliableLink::new(RetransmissionConfig::default()))
 }
 
 /// Starts two nodes, sends one message, and prints the message counts.
@@ -51,8 +56,8 @@ pub fn main() -> Result<(), Box<dyn Error>> {
     // `Peers::read(Path::new("peers.ron"))?`.
     let peers = local_peers()?;
 
-    let node0 = udp::host(NodeId(0), &peers, |_| chat())?;
-    let mut node1 = udp::host(NodeId(1), &peers, |_| chat())?;
+    let node0 = udp::host(NodeId(0), &peers, |context| chat(context.me))?;
+    let mut node1 = udp::host(NodeId(1), &peers, |context| chat(context.me))?;
 
     node0.request(&Text::from("hello"))?;
     let mut out = std::io::stdout();

@@ -8,6 +8,10 @@
 
 use std::fmt;
 
+// These are dependencies only for their features.
+#[cfg(feature = "udp")]
+use chacha20 as _;
+use once_cell as _;
 use ron::Options;
 use ron::extensions::Extensions;
 use ron::ser::PrettyConfig;
@@ -24,24 +28,29 @@ pub use registry::{LinkGuarantee, LinkRequirement, Registry};
 // The code that the macros generate refers to these crates.
 pub use {derive_more, serde};
 
-/// Imports for a module that implements a protocol and its specification.
+/// Imports for a module that implements a protocol.
 pub mod prelude {
     pub use crate::payload;
+    pub use format::Defaults;
     pub use kernel::beside::Beside;
-    pub use kernel::disk::{Boot, Disk, Persisted};
+    pub use kernel::disk::{Appended, Boot, Disk, Persisted};
     pub use kernel::either::{Either, Never};
+    pub use kernel::float::Float;
     pub use kernel::id::{MsgId, MsgIdGenerator, NodeId};
     pub use kernel::interface::InterfaceOutput::{Notification, Response};
     pub use kernel::interface::{Interface, InterfaceOutput};
     pub use kernel::interposer::Interposer;
+    pub use kernel::node::{Below, Cluster, Context, Invariants, Node, Role};
     pub use kernel::port::{
         Arrival, AtLeast, Authenticated, FairLoss, Fifo, Group, Guarantee, Ind, Link, Logged, Net,
         Payload, Port, Reliable, Req, Silent, Stubborn, Transmit,
     };
     pub use kernel::port_spec::{MetricSpec, PortSpec, PropertySpec};
-    pub use kernel::property::Observation;
     pub use kernel::property::Observation::{Indicated, Requested};
-    pub use kernel::protocol::{Effect, Effects, Emit, Event, Node, Protocol};
+    pub use kernel::property::{Metric, Observation};
+    pub use kernel::protocol::{
+        Effect, Effects, Emit, Event, NetworkStack, Protocol, StateSummary,
+    };
     pub use kernel::protocol_spec::{
         Checks, FaultAssumptions, FaultFamily, FaultModel, FaultTolerance, Hosting,
         Instrumentation, Layers, MessageComplexity, MessageCost, Obligations, Properties,
@@ -53,7 +62,7 @@ pub mod prelude {
     pub use kernel::stack::Stack;
     pub use kernel::text::Text;
     pub use kernel::time::{LocalTime, SimDuration};
-    pub use macros::Settings;
+    pub use macros::{Settings, defaults};
     pub use registry::Registry;
     pub use serde::{Deserialize, Serialize};
     #[doc(hidden)]
@@ -176,6 +185,7 @@ pub mod testing {
         Check, CheckError, CheckReport, Output, ScenarioSource, Simulation, assert_compatible,
         simulate,
     };
+    pub use kernel::node::harness;
     pub use kernel::test_harness::TestHarness;
     pub use registry::metrics::MetricValue;
     pub use run::metrics::Metrics;

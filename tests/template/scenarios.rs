@@ -14,6 +14,9 @@ mod link;
 #[rustfmt::skip]
 #[path = "../../cli/commands/template/ports/register/lib.rs"]
 mod register;
+#[rustfmt::skip]
+#[path = "../../cli/commands/template/ports/service/lib.rs"]
+mod service;
 
 use stormglass::testing::runs;
 
@@ -26,7 +29,7 @@ fn scenarios() {
     });
 }
 
-/// The two failures in the tutorial on stacking protocols.
+/// The two failures in the guide's section on built-in layers.
 #[test]
 fn flooding_consensus_needs_its_rounds_and_an_accurate_detector() {
     let text = include_str!("../../cli/commands/template/ports/consensus/crate0.ron")
@@ -50,6 +53,7 @@ fn other_ports() {
         ("custom", custom::registry()),
         ("link", link::registry()),
         ("register", register::registry()),
+        ("service", service::registry()),
     ] {
         let directory = format!("../../cli/commands/template/ports/{port}");
         insta::with_settings!({snapshot_path => &directory}, {

@@ -14,67 +14,10 @@ pub enum Message {
 #[payload(Copy)]
 pub struct Retransmit;
 
-/// The state of one node.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
-struct Process {
-    settings: Acked,
-    next_number: u64,
-    /// The payloads that have not been acknowledged, by receiver and number.
-    unacked: BTreeMap<(NodeId, u64), Text>,
-    /// The delivered messages, by sender and number.
-    delivered: BTreeSet<(NodeId, u64)>,
-}
-
-impl Protocol for Process {
-    type Offers = MulticastPort<Text, BestEffort>;
-    type Needs = Link<Message, FairLoss>;
-    type Timer = Retransmit;
-    type Disk = ();
-
-    fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
-        match event {
-            Event::Boot(_) => (),
-            Event::Request(Multicast(text)) => {
-                if self.unacked.is_empty() {
-                    fx.arm(Retransmit, self.settings.timeout);
-                }
-                let number = self.next_number;
-                self.next_number += 1;
-                for node in (0..fx.nodes()).map(NodeId) {
-                    self.unacked.insert((node, number), text.clone());
-                }
-                fx.send(Group::All, Message::Data(number, text));
-            }
-            Event::Indication(Arrival { from, msg, .. }) => match msg {
-                Message::Data(number, payload) => {
-                    // Acknowledge every copy, because an earlier acknowledgment may have been lost.
-                    fx.send(from, Message::Ack(number));
-                    if self.delivered.insert((from, number)) || !self.settings.deduplicate {
-                        let origin = from;
-                        fx.indicate(Deliver { origin, payload });
-                    }
-                }
-                Message::Ack(number) => {
-                    self.unacked.remove(&(from, number));
-                }
-            },
-            Event::Timer(Retransmit) => {
-                for (&(node, number), text) in &self.unacked {
-                    fx.mark("retransmitted");
-                    fx.send(node, Message::Data(number, text.clone()));
-                }
-                if !self.unacked.is_empty() {
-                    fx.arm(Retransmit, self.settings.timeout);
-                }
-            }
-        }
-    }
-}
-
 /// The protocol's settings in a scenario.
-#[derive(Clone, Debug, PartialEq, Eq, Hash, Settings)]
+#[derive(Clone, Debug, Settings)]
 #[marks(retransmitted = "a node retransmitted a message")]
-pub struct Acked {
+pub struct Options {
     /// Retransmission timeout.
     #[setting(default = "20ms", positive)]
     timeout: SimDuration,
@@ -83,17 +26,63 @@ pub struct Acked {
     deduplicate: bool,
 }
 
-impl ProtocolSpec for Acked {
-    const INFO: ProtocolInfo = ProtocolInfo::new("Acked", "multicast with acknowledgments");
-    type Port = MulticastPort<Text, BestEffort>;
-    type Links = FairLoss;
+/// The state of one node.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+pub struct Acked {
+    next_number: u64,
+    /// The payloads that have not been acknowledged, by receiver and number.
+    unacked: BTreeMap<(NodeId, u64), Text>,
+    /// The delivered messages, by sender and number.
+    delivered: BTreeSet<(NodeId, u64)>,
+}
 
-    fn layers(self, _: NodeId) -> impl Layers<Self> {
-        Process {
-            settings: self,
-            next_number: 0,
-            unacked: BTreeMap::new(),
-            delivered: BTreeSet::new(),
+#[defaults]
+impl Node for Acked {
+    const INFO: ProtocolInfo = ProtocolInfo::new("Acked", "multicast with acknowledgments");
+    type Message = Message;
+    type Links = FairLoss;
+    type Port = MulticastPort<Text, BestEffort>;
+    type Timer = Retransmit;
+    type Settings = Options;
+
+    fn start(_disk: (), _cx: &Context<Self>) -> Self {
+        Acked::default()
+    }
+
+    fn on_request(&mut self, Multicast(text): Multicast<Text>, cx: &Context<Self>) {
+        if self.unacked.is_empty() {
+            cx.arm(Retransmit, cx.settings().timeout);
+        }
+        let number = self.next_number;
+        self.next_number += 1;
+        for node in (0..cx.nodes()).map(NodeId) {
+            self.unacked.insert((node, number), text.clone());
+        }
+        cx.send(Group::All, Message::Data(number, text));
+    }
+
+    fn on_message(&mut self, from: NodeId, message: Message, cx: &Context<Self>) {
+        match message {
+            Message::Data(number, payload) => {
+                // Acknowledge every copy, because an earlier acknowledgment may have been lost.
+                cx.send(from, Message::Ack(number));
+                if self.delivered.insert((from, number)) || !cx.settings().deduplicate {
+                    cx.indicate(Deliver { origin: from, payload });
+                }
+            }
+            Message::Ack(number) => {
+                self.unacked.remove(&(from, number));
+            }
+        }
+    }
+
+    fn on_timer(&mut self, Retransmit: Retransmit, cx: &Context<Self>) {
+        for (&(node, number), text) in &self.unacked {
+            cx.mark("retransmitted");
+            cx.send(node, Message::Data(number, text.clone()));
+        }
+        if !self.unacked.is_empty() {
+            cx.arm(Retransmit, cx.settings().timeout);
         }
     }
 }

@@ -201,17 +201,6 @@ fn the_guide_does_not_link_to_test_data() {
     }
 }
 
-/// `tests/api` compiles and tests the code of the front page.
-#[test]
-fn the_protocol_in_the_readme_is_that_of_the_api_documentation() {
-    let protocol = |page: &str| {
-        let text = read_page(&repository_root().join(page));
-        Some(text.split_once("```rust\n")?.1.split_once("```")?.0.to_owned())
-    };
-    assert!(protocol("README.md").is_some());
-    assert_eq!(protocol("README.md"), protocol("cli/src/front_page.md"));
-}
-
 /// Returns a page's text without its code.
 fn text_without_code(page: &Path) -> String {
     let text = read_page(page);

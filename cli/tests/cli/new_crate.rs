@@ -78,6 +78,29 @@ fn only_the_binary_of_a_generated_crate_needs_the_command_line() {
     }
 }
 
+/// Cargo compiles a dependency again for other features, and so everything that depends on it.
+#[test]
+fn tests_reuse_the_dependencies_of_the_command() {
+    let (_directory, crate_dir) = new_crate();
+    for (directory, scope) in
+        [(&crate_dir, "--package=token-ring"), (&repository_root(), "--workspace")]
+    {
+        let features = |options: &[&str]| {
+            let command = ["tree", "--offline", "--prefix", "none", "--format", "{p} [{f}]"];
+            let (succeeded, printed) = cargo(directory, &[&command, options].concat());
+            assert!(succeeded, "{printed}");
+            Vec::from_iter(printed.lines().map(|line| line.trim_end_matches(" (*)").to_owned()))
+        };
+        let in_tests = features(&[scope]);
+        let mut changed = features(&["--edges", "no-dev"]);
+        // Only the last crate has the feature `determinism`, which the workspace's tests add.
+        changed
+            .retain(|package| !in_tests.contains(package) && !package.starts_with("stormglass v"));
+        changed.retain(|package| package.ends_with(']'));
+        assert!(changed.is_empty(), "{changed:?}");
+    }
+}
+
 #[test]
 fn names_that_rust_cargo_or_windows_reserve_are_rejected() {
     let directory = temp_dir();

@@ -201,7 +201,7 @@ impl<M: StateMachine> Context<M> {
     pub fn sync_in_background(&self, file: &File, timer: M::Timer) {
         let latency = {
             let env = &mut self.state().env;
-            env.host.reads.syncs += 1;
+            env.host.reads.get_mut().syncs += 1;
             env.host.sync_latency
         };
         self.start_timer(latency, timer, Some(file.sync_completion()));
@@ -212,7 +212,7 @@ impl<M: StateMachine> Context<M> {
     #[must_use]
     pub fn elapsed(&self) -> Duration {
         let env = &mut self.state().env;
-        env.host.reads.monotonic += 1;
+        env.host.reads.get_mut().monotonic += 1;
         env.monotonic.since(LocalTime::default()).into()
     }
 
@@ -220,7 +220,7 @@ impl<M: StateMachine> Context<M> {
     #[must_use]
     pub fn now(&self) -> LocalTime {
         let env = &mut self.state().env;
-        env.host.reads.wall += 1;
+        env.host.reads.get_mut().wall += 1;
         env.now
     }
 

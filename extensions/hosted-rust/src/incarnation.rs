@@ -72,8 +72,8 @@ impl<M: StateMachine> Incarnation<M> {
             }
         };
         cx.swap_env(env);
-        env.host.reads.wall += reads.wall;
-        env.host.reads.monotonic += reads.monotonic;
+        env.host.reads.get_mut().wall += reads.wall;
+        env.host.reads.get_mut().monotonic += reads.monotonic;
         cx.take_outputs(outputs);
     }
 }

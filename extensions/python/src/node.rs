@@ -290,8 +290,8 @@ impl<P: Port> Process<P> {
         }
         let (step, effects) =
             self.object.step(event, clocks, nodes, &mut Environment { env, terminal })?;
-        env.host.reads.wall += u64::from(step.reads[0]);
-        env.host.reads.monotonic += u64::from(step.reads[1]);
+        env.host.reads.get_mut().wall += u64::from(step.reads[0]);
+        env.host.reads.get_mut().monotonic += u64::from(step.reads[1]);
         env.log.extend_from_slice(&step.log);
         let actions = Reader(&effects).list(|it| Action::read(it, nodes))?;
         actions.into_iter().try_for_each(|action| self.execute(action, fx))

@@ -97,7 +97,7 @@ fn run<P, G>(
     program: impl Fn() -> P,
 ) -> (Vec<&'static str>, SimOutcome)
 where
-    P: Node<Offers = Detector<G>>,
+    P: NetworkStack<Offers = Detector<G>>,
     G: Guarantees,
 {
     let mut setup = Setup::new(4, 1);

@@ -96,4 +96,8 @@ impl<F: Effects<Packed>> Emit<ReliableLink<AnyMessage>> for PlainEffects<'_, F> 
     fn env(&mut self) -> &mut Env {
         self.0.env()
     }
+
+    fn env_ref(&self) -> &Env {
+        self.0.env_ref()
+    }
 }

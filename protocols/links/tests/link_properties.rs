@@ -95,7 +95,7 @@ impl<Q: Guarantee> Mutant<Q> {
 
 /// Runs the link and returns the names of the guarantees that it violated. The workload sends one
 /// message many times, then two distinct messages.
-fn violated_properties<Q: Guarantees, P: Node<Offers = Link<u8, Q>>>(
+fn violated_properties<Q: Guarantees, P: NetworkStack<Offers = Link<u8, Q>>>(
     setup: Setup,
     program: impl Fn() -> P,
 ) -> Vec<&'static str> {

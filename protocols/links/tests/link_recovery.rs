@@ -22,7 +22,7 @@ const CONFIG: RetransmissionConfig = RetransmissionConfig {
     congestion_control: CongestionControl::Disabled,
 };
 
-type WireMessage<Q> = Arrival<<AnyLink<u8, Q> as Node>::Wire>;
+type WireMessage<Q> = Arrival<<AnyLink<u8, Q> as NetworkStack>::Wire>;
 
 type Checker<Q> = Box<dyn Property<Link<u8, Q>>>;
 

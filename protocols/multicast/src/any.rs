@@ -57,7 +57,7 @@ impl<P: Payload, G: Guarantee> AnyMulticast<P, G> {
         let multicast = match kind {
             MulticastKind::BestEffort => Inner::BestEffort(BestEffortMulticast::new()),
             MulticastKind::Eager => Inner::Eager(
-                EagerMulticast::new(Originator::Immediate, None).over(BestEffortMulticast::new()),
+                EagerMulticast::new(Originator::Immediate, true).over(BestEffortMulticast::new()),
             ),
             MulticastKind::MajorityAck => {
                 Inner::MajorityAck(UniformMajorityAck::new().over(BestEffortMulticast::new()))

@@ -49,33 +49,24 @@ pub enum Originator {
     Textbook,
 }
 
-/// A deliberate bug, named after the faulty behavior.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Bug {
-    /// A process does not relay messages, so the layer is only best-effort.
-    ///
-    /// Agreement is violated if the sender crashes mid-multicast. Scenarios plant this bug with
-    /// `relay: false`.
-    NeverRelays,
-}
-
 /// The eager reliable multicast layer of one process.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct EagerMulticast<P> {
     originator: Originator,
-    bug: Option<Bug>,
+    relay: bool,
     ids: MsgIdGenerator,
     delivered: SeenSet,
     payload: PhantomData<fn() -> P>,
 }
 
 impl<P> EagerMulticast<P> {
-    /// Creates the layer with no delivered messages.
+    /// Creates the layer with no delivered messages. Without `relay`, it is only best-effort, and
+    /// violates agreement if the sender crashes mid-multicast.
     #[must_use]
-    pub const fn new(originator: Originator, bug: Option<Bug>) -> Self {
+    pub const fn new(originator: Originator, relay: bool) -> Self {
         EagerMulticast {
             originator,
-            bug,
+            relay,
             ids: MsgIdGenerator::new(),
             delivered: SeenSet::new(),
             payload: PhantomData,
@@ -121,7 +112,7 @@ impl<P: Payload> EagerMulticast<P> {
         }
         // Deliver before relaying, as in the book. The process may crash between the two steps.
         fx.indicate(data.deliver());
-        if self.bug != Some(Bug::NeverRelays) {
+        if self.relay {
             fx.request(Multicast(data));
         }
     }
@@ -138,9 +129,8 @@ pub(super) const DELIVERED_VIA_RELAY: MarkInfo = MarkInfo {
 #[marks(DELIVERED_VIA_RELAY)]
 pub struct EagerMulticastSettings {
     /// Whether a node relays a message on first receipt.
-    #[setting(name = "relay", default = true)]
-    #[setting(from = bool, map = (!bug).then_some(Bug::NeverRelays))]
-    bug: Option<Bug>,
+    #[setting(default = true)]
+    relay: bool,
     /// Whether the sender delivers immediately and sends once, or also relays its own copy as in
     /// the textbook.
     #[setting(default = Immediate, vary = [Textbook])]
@@ -163,7 +153,7 @@ impl ProtocolSpec for EagerMulticastSettings {
     type Links = Reliable;
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {
-        EagerMulticast::new(self.originator, self.bug).over(BestEffortMulticast::new())
+        EagerMulticast::new(self.originator, self.relay).over(BestEffortMulticast::new())
     }
 }
 
@@ -183,7 +173,7 @@ mod tests {
     /// RB2 No duplication: a duplicate has no effect.
     #[test]
     fn delivers_and_relays_once() {
-        let mut harness = TestHarness::new(EagerMulticast::new(Originator::Immediate, None));
+        let mut harness = TestHarness::new(EagerMulticast::new(Originator::Immediate, true));
         let first = harness.boot().indication(delivery_from(1, message(1))).effects();
         let delivered = Effect::Indicate(Deliver { origin: NodeId(1), payload: 7 });
         assert_eq!(first, [delivered, Effect::Request(Multicast(message(1)))]);
@@ -196,18 +186,18 @@ mod tests {
         let delivered = Effect::Indicate(Deliver { origin: NodeId(0), payload: 7 });
         let sent = Effect::Request(Multicast(message(0)));
 
-        let mut immediate = TestHarness::new(EagerMulticast::new(Originator::Immediate, None));
+        let mut immediate = TestHarness::new(EagerMulticast::new(Originator::Immediate, true));
         assert_eq!(immediate.request(Multicast(7)).effects(), [delivered.clone(), sent.clone()]);
         assert_eq!(immediate.indication(delivery_from(0, message(0))).effects(), []);
 
-        let mut literal = TestHarness::new(EagerMulticast::new(Originator::Textbook, None));
+        let mut literal = TestHarness::new(EagerMulticast::new(Originator::Textbook, true));
         assert_eq!(literal.request(Multicast(7)).effects(), core::slice::from_ref(&sent));
         assert_eq!(literal.indication(delivery_from(0, message(0))).effects(), [delivered, sent]);
     }
 
     #[test]
     fn marks_message_first_received_from_relay() {
-        let mut harness = TestHarness::new(EagerMulticast::new(Originator::Immediate, None));
+        let mut harness = TestHarness::new(EagerMulticast::new(Originator::Immediate, true));
         assert_eq!(
             harness.indication(delivery_from(2, message(1))).marks(),
             ["delivered_via_relay"]

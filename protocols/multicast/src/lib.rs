@@ -14,7 +14,7 @@
 //! use stormglass::links::AssumedLink;
 //! use stormglass::multicast::{BestEffortMulticast, UniformAllAck, UniformMajorityAck};
 //!
-//! fn node(_: impl Node) {}
+//! fn node(_: impl NetworkStack) {}
 //!
 //! node(
 //!     UniformMajorityAck::<u8, _>::new()
@@ -45,7 +45,7 @@
 //! use stormglass::multicast::BestEffortMulticast;
 //! use stormglass::prelude::*;
 //!
-//! fn node(_: impl Node) {}
+//! fn node(_: impl NetworkStack) {}
 //!
 //! node(BestEffortMulticast::<u8, FairLoss>::new());
 //! ```
@@ -105,7 +105,7 @@ pub use byzantine::{
     AuthenticatedEcho, AuthenticatedEchoSettings, Bracha, BrachaSettings, DoubleEchoBug,
     DoubleEchoMessage, EchoMessage, SignedEcho, SignedEchoMessage, SignedEchoSettings,
 };
-pub use eager::{Bug as EagerBug, DataMessage, EagerMulticast, EagerMulticastSettings, Originator};
+pub use eager::{DataMessage, EagerMulticast, EagerMulticastSettings, Originator};
 pub use ip::IpMulticast;
 pub use lazy::{LazyMulticast, LazyMulticastSettings};
 pub use majority_ack::{UniformMajorityAck, UniformMajorityAckSettings};

@@ -41,12 +41,14 @@ impl Protocol for ActivateAdversary {
 }
 
 fn eager() -> EagerMulticast<Text> {
-    EagerMulticast::new(Originator::Immediate, None)
+    EagerMulticast::new(Originator::Immediate, true)
 }
 
 /// Runs four processes, of which node 0 multicasts once. Returns the violated properties and the
 /// outcome. The checkers know that node 0 may be Byzantine.
-fn run<P: Node<Offers = Port>>(program: impl Fn(NodeId) -> P) -> (Vec<&'static str>, SimOutcome) {
+fn run<P: NetworkStack<Offers = Port>>(
+    program: impl Fn(NodeId) -> P,
+) -> (Vec<&'static str>, SimOutcome) {
     let mut sim = Sim::new(Setup::new(4, 1), program);
     sim.request(SimDuration::from_millis(1), NodeId(0), Multicast("yes".into()));
     for name in PROPERTIES {

@@ -110,7 +110,7 @@ fn violations_for_bug(bug: Bug) -> Vec<&'static str> {
     let byzantine = (bug == Bug::DeliversConflictingPayloads).then_some(NodeId(0));
     violated_properties(None, byzantine, |_| {
         Mutant { bug, done: false }
-            .over(EagerMulticast::new(Originator::Immediate, None))
+            .over(EagerMulticast::new(Originator::Immediate, true))
             .over(BestEffortMulticast::<_, Reliable>::new())
             .over(AssumedLink::new())
     })
@@ -124,7 +124,7 @@ fn violated_properties<P>(
     program: impl Fn(NodeId) -> P,
 ) -> Vec<&'static str>
 where
-    P: Node<Offers = MulticastPort<u8, Reliable>>,
+    P: NetworkStack<Offers = MulticastPort<u8, Reliable>>,
 {
     let mut setup = Setup::new(4, 1);
     setup.limits.max_time = SimDuration::from_secs(2);
@@ -176,7 +176,7 @@ fn each_mutant_is_caught_by_exactly_its_property() {
 fn delivery_by_crashed_process_violates_only_uniform_agreement() {
     let crash = Fault::crash(FaultNumber(0), NodeId(0), Trigger::AfterSends(NodeId(0), 0));
     let program = |_| {
-        EagerMulticast::new(Originator::Immediate, None)
+        EagerMulticast::new(Originator::Immediate, true)
             .over(BestEffortMulticast::<_, Reliable>::new())
             .over(AssumedLink::new())
     };

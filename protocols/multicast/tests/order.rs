@@ -30,7 +30,7 @@ fn violated_orderings<P, G>(
     program: impl Fn(NodeId) -> P,
 ) -> Vec<&'static str>
 where
-    P: Node<Offers = MulticastPort<u32, G>>,
+    P: NetworkStack<Offers = MulticastPort<u32, G>>,
     G: Guarantees,
 {
     let nodes = setup.network.overlay.nodes();
@@ -124,7 +124,7 @@ const NODES: u32 = 4;
 /// a factor of ten.
 fn run_random_workload<P, G>(seed: u64, fifo: bool, program: impl Fn() -> P) -> Vec<&'static str>
 where
-    P: Node<Offers = MulticastPort<u32, G>>,
+    P: NetworkStack<Offers = MulticastPort<u32, G>>,
     G: Guarantees,
 {
     let latency = Delay::Uniform { min: MS, max: MS.saturating_mul(10) };
@@ -148,11 +148,11 @@ where
     violated_orderings(setup, &multicasts, |_| program())
 }
 
-fn basic() -> impl Node<Offers = MulticastPort<u32, BestEffort>> {
+fn basic() -> impl NetworkStack<Offers = MulticastPort<u32, BestEffort>> {
     BestEffortMulticast::<u32, Reliable>::new().over(AssumedLink::new())
 }
 
-fn fifo(underlying: MulticastKind) -> impl Node<Offers = MulticastPort<u32, FifoOrder>> {
+fn fifo(underlying: MulticastKind) -> impl NetworkStack<Offers = MulticastPort<u32, FifoOrder>> {
     FifoMulticast::<u32, Reliable>::new()
         .over(AnyMulticast::new(underlying))
         .over(AssumedLink::new())
@@ -160,31 +160,35 @@ fn fifo(underlying: MulticastKind) -> impl Node<Offers = MulticastPort<u32, Fifo
 
 fn causal_waiting(
     underlying: MulticastKind,
-) -> impl Node<Offers = MulticastPort<u32, CausalOrder>> {
+) -> impl NetworkStack<Offers = MulticastPort<u32, CausalOrder>> {
     CausalMulticast::<u32, Reliable>::new()
         .over(AnyMulticast::new(underlying))
         .over(AssumedLink::new())
 }
 
-fn causal_past(underlying: MulticastKind) -> impl Node<Offers = MulticastPort<u32, CausalOrder>> {
+fn causal_past(
+    underlying: MulticastKind,
+) -> impl NetworkStack<Offers = MulticastPort<u32, CausalOrder>> {
     CausalPastMulticast::<u32, Reliable>::new()
         .over(AnyMulticast::new(underlying))
         .over(AssumedLink::new())
 }
 
-fn sequencer(variant: SequencerVariant) -> impl Node<Offers = MulticastPort<u32, TotalOrder>> {
+fn sequencer(
+    variant: SequencerVariant,
+) -> impl NetworkStack<Offers = MulticastPort<u32, TotalOrder>> {
     let below = IdentityLink::new().beside(AnyMulticast::new(MulticastKind::BestEffort));
     SequencerMulticast::<u32, BestEffort>::new(variant, NodeId(0))
         .over(below)
         .over(AssumedLink::new())
 }
 
-fn isis() -> impl Node<Offers = MulticastPort<u32, TotalOrder>> {
+fn isis() -> impl NetworkStack<Offers = MulticastPort<u32, TotalOrder>> {
     let below = IdentityLink::new().beside(AnyMulticast::new(MulticastKind::BestEffort));
     IsisMulticast::<u32, BestEffort>::new().over(below).over(AssumedLink::new())
 }
 
-fn lamport() -> impl Node<Offers = MulticastPort<u32, TotalOrder>> {
+fn lamport() -> impl NetworkStack<Offers = MulticastPort<u32, TotalOrder>> {
     LamportMulticast::<u32>::new().over(AssumedLink::new())
 }
 

@@ -14,7 +14,7 @@ mod versions;
 
 use kernel::port_spec::PortSpec;
 use kernel::property::Metric;
-use kernel::protocol_spec::ProtocolSpec;
+use kernel::protocol_spec::{HasSpec, ProtocolSpec};
 
 use crate::metrics::MetricInfo;
 
@@ -44,14 +44,16 @@ impl Registry {
         Registry { entries: Vec::new(), library: Vec::new(), cleanups: Vec::new() }
     }
 
-    /// Adds the protocol `R`.
+    /// Adds the protocol `R`, which is a `Node` or a [`ProtocolSpec`].
     ///
     /// # Panics
     /// Panics if a port metric has the same name as a common metric, if two properties have the
     /// same name, or if `R::INFO` names a property or a mark that does not exist.
     #[must_use]
-    pub fn with<R: ProtocolSpec<Port: PortSpec, Links: LinkRequirement>>(mut self) -> Registry {
-        self.entries.push(RegistryEntry::new::<R>());
+    pub fn with<R: HasSpec<Spec: ProtocolSpec<Port: PortSpec, Links: LinkRequirement>>>(
+        mut self,
+    ) -> Registry {
+        self.entries.push(RegistryEntry::new::<R::Spec>());
         self
     }
 

@@ -76,7 +76,7 @@ impl Backoff {
             Jitter::Full => (SimDuration::ZERO, self.delay(n)),
             Jitter::Equal => {
                 let delay = self.delay(n);
-                (SimDuration::from_nanos(delay.as_nanos() / 2), delay)
+                (delay / 2, delay)
             }
             Jitter::Decorrelated => {
                 let previous = previous.unwrap_or(self.base);

@@ -32,6 +32,7 @@ use super::{
     call_canceled = "a server dropped a call that the caller had canceled",
     rpc_message_rejected = "a node received an unexpected message"
 )]
+#[settings(expect_duplicates = Self::allow_duplicates)]
 pub struct RetryRpcSettings {
     /// Number of servers in each tier, starting at node 0. Clients call the first tier, each tier
     /// calls the next, and the last tier executes the calls. The remaining nodes are clients.
@@ -65,6 +66,13 @@ pub struct RetryRpcSettings {
     frontend_capacity: Capacity,
 }
 
+impl RetryRpcSettings {
+    fn allow_duplicates(&mut self) {
+        self.policy.links_duplicate = true;
+        self.inter_tier_policy.links_duplicate = true;
+    }
+}
+
 impl ProtocolSpec for RetryRpcSettings {
     const INFO: ProtocolInfo = ProtocolInfo {
         name: "RetryRpc",
@@ -88,11 +96,6 @@ impl ProtocolSpec for RetryRpcSettings {
     };
     type Port = Rpc<ExampleServices>;
     type Links = FairLoss;
-
-    fn expect_duplicates(&mut self) {
-        self.policy.links_duplicate = true;
-        self.inter_tier_policy.links_duplicate = true;
-    }
 
     /// Tolerates permanent crashes of clients, but not of servers. If a server crashes permanently,
     /// its pending calls and its part of the state are lost.

@@ -719,4 +719,8 @@ impl Emit<TestClient> for ChoiceSource {
     fn env(&mut self) -> &mut kernel::env::Env {
         &mut self.0
     }
+
+    fn env_ref(&self) -> &kernel::env::Env {
+        &self.0
+    }
 }

@@ -200,8 +200,7 @@ impl<'a> Run<'a, '_> {
             _ => 0,
         };
         let bytes = core::mem::take(&mut self.task.unparsed) + u64::from(sent);
-        (bytes > 0)
-            .then(|| SimDuration::from_nanos(per_kib.saturating_mul(bytes).as_nanos() / 1024))
+        (bytes > 0).then(|| per_kib.saturating_mul(bytes) / 1024)
     }
 
     /// Starts the current instruction. Returns `None` if it has finished without waiting.

@@ -45,6 +45,7 @@ const DEFAULT_CLIENT: &str = "client";
     scaled_up = "new replicas started to serve requests",
     scaled_down = "an autoscaler removed replicas",
 )]
+#[settings(expect_duplicates = Self::allow_duplicates)]
 pub struct ServicesSettings {
     /// The services by name. A service without handlers is a client. If there is none, one called
     /// `client` is added.
@@ -100,6 +101,12 @@ fn build(services: &ServiceList, reader: &dyn Reader) -> SharedGraph {
     let nodes = graph.node_groups().last().map_or(0, |(_, nodes)| nodes.end);
     reader.has_nodes("services", nodes.into());
     SharedGraph(Arc::new(graph))
+}
+
+impl ServicesSettings {
+    fn allow_duplicates(&mut self) {
+        self.links_duplicate = true;
+    }
 }
 
 impl ProtocolSpec for ServicesSettings {
@@ -191,10 +198,6 @@ impl ProtocolSpec for ServicesSettings {
             version.graph = graph.clone();
             version.versions = Arc::clone(&graphs);
         }
-    }
-
-    fn expect_duplicates(&mut self) {
-        self.links_duplicate = true;
     }
 
     fn instrumentation(&self) -> Instrumentation {

@@ -225,4 +225,8 @@ impl Emit<Broker<FairLoss>> for BrokerEffects<'_> {
     fn env(&mut self) -> &mut Env {
         self.fx.env()
     }
+
+    fn env_ref(&self) -> &Env {
+        self.fx.env_ref()
+    }
 }

@@ -63,7 +63,7 @@ pub use protocol::setting_value::setting_value;
 pub use read::examples::examples;
 pub(crate) use read::file_value;
 pub use read::invalid::InvalidScenario;
-pub use read::protocol_settings::parse_settings;
+pub use read::protocol_settings::{Defaults, parse_settings};
 pub use read::{
     Overrides, ReadResult, Variant, describe, includes_point, read, read_all_variants, read_axes,
     validate, with_default_settings,

@@ -133,9 +133,7 @@ fn random_requests(base: &Scenario, varied: &Scenario, rng: &mut ChaCha8Rng) -> 
     }
     let starts = base.workload.iter().map(|job| match job.schedule {
         RequestSchedule::Once { at } => at,
-        RequestSchedule::Repeated { from, until, .. } => {
-            until.map_or(from, |it| from.max(SimDuration::from_nanos(it.as_nanos() / 2)))
-        }
+        RequestSchedule::Repeated { from, until, .. } => until.map_or(from, |it| from.max(it / 2)),
     });
     let last_start = starts.fold(SimDuration::from_millis(10), SimDuration::max);
     let window = last_start.saturating_mul(2).as_nanos().min(base.stop.at.as_nanos() / 2);

@@ -1,6 +1,7 @@
 //! Stable storage: state that survives a crash.
 //!
-//! [`Persisted`] stores one value. To write only the changes of a large value, implement [`Disk`].
+//! [`Persisted`] stores one value, and [`Appended`] a log. To write only the changes of another large
+//! value, implement [`Disk`].
 //!
 //! # Examples
 //!
@@ -48,8 +49,8 @@ use super::port::Payload;
 #[diagnostic::on_unimplemented(
     message = "`{Self}` does not implement `Disk`",
     label = "not a stable storage type",
-    note = "use `Persisted<{Self}>` to store one value, `()` to store nothing, or add \
-        `impl Disk for {Self}` to define how writes are applied"
+    note = "use `Persisted<{Self}>` to store one value, `Appended<{Self}>` to store a log of them, or \
+        add `impl Disk for {Self}` to define how writes are applied"
 )]
 pub trait Disk:
     Clone + Default + Eq + Hash + Debug + Serialize + DeserializeOwned + 'static
@@ -89,6 +90,24 @@ impl<T: Payload + Default> Disk for Persisted<T> {
 
     fn apply(&mut self, write: T) {
         self.0 = write;
+    }
+}
+
+/// Stable storage for a log. Each write appends one entry.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct Appended<T>(pub Vec<T>);
+
+impl<T> Default for Appended<T> {
+    fn default() -> Self {
+        Appended(Vec::new())
+    }
+}
+
+impl<T: Payload> Disk for Appended<T> {
+    type Write = T;
+
+    fn apply(&mut self, entry: T) {
+        self.0.push(entry);
     }
 }
 

@@ -190,6 +190,10 @@ impl MsgIdGenerator {
         self.next += 1;
         MsgId { origin, incarnation, seq }
     }
+
+    pub(crate) const fn incarnation(&self) -> u32 {
+        self.incarnation
+    }
 }
 
 /// The position of a version among those of a scenario. The first has the scenario's own settings,

@@ -64,7 +64,7 @@ pub struct NodeView<'a, P: Protocol> {
     /// The ID of the node.
     pub node: NodeId,
     is_up: bool,
-    state: &'a P,
+    pub(crate) state: &'a P,
     disk: &'a P::Disk,
 }
 

@@ -1,8 +1,8 @@
 //! The API for writing protocols and property checkers.
 //!
-//! Start with [`protocol`], which describes the execution model. Then read [`port`] and [`stack`]
-//! on composition, and [`property`] on checkers. The kernel does not depend on the simulation
-//! engine.
+//! Start with [`node`]. [`protocol`] describes the execution model, [`port`] and [`stack`] the
+//! composition of layers, and [`property`] the checkers. The kernel does not depend on the
+//! simulation engine.
 
 pub mod beside;
 pub mod canonical;
@@ -11,6 +11,7 @@ pub mod disk;
 pub mod driver;
 pub mod either;
 pub mod env;
+pub mod float;
 pub mod histogram;
 pub mod id;
 pub mod interface;
@@ -20,6 +21,7 @@ pub mod interrupt;
 pub mod invariant;
 pub mod message_kinds;
 pub mod nested;
+pub mod node;
 pub mod offering;
 pub mod overlay;
 mod permit;
@@ -75,7 +77,7 @@ pub mod prelude {
         Arrival, AtLeast, Authenticated, FairLoss, Fifo, Group, Guarantee, Ind, Link, Logged, Net,
         Payload, Port, Reliable, Req, Silent, Stubborn, Transmit,
     };
-    pub use super::protocol::{Effect, Effects, Emit, Event, Node, Protocol};
+    pub use super::protocol::{Effect, Effects, Emit, Event, NetworkStack, Protocol};
     pub use super::protocol_spec::{
         FaultAssumptions, FaultFamily, FaultModel, FaultTolerance, Hosting, Instrumentation,
         Layers, MessageComplexity, MessageCost, ProtocolInfo, ProtocolSpec, Roles, Template,

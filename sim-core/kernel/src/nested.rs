@@ -130,4 +130,9 @@ where
     fn env(&mut self) -> &mut Env {
         self.fx.env()
     }
+
+    #[inline]
+    fn env_ref(&self) -> &Env {
+        self.fx.env_ref()
+    }
 }

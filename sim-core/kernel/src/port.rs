@@ -43,7 +43,7 @@ use super::id::NodeId;
 /// * `Serialize` defines the fingerprint and the wire bytes. Its output must depend only on the
 ///   value.
 /// * `DeserializeOwned` decodes the value from the network or from a recording.
-/// * `Ord` rules out floating-point fields.
+/// * `Ord` rules out `f64`. Use [`Float`](crate::float::Float) instead.
 #[diagnostic::on_unimplemented(
     message = "`{Self}` does not implement `Payload`, so it cannot pass through a port",
     label = "not a payload",
@@ -211,6 +211,10 @@ impl<M: Payload, Q: Guarantee> Port for Link<M, Q> {
 pub type Net<W> = Link<W, FairLoss>;
 
 /// A marker type for the set of properties that an abstraction guarantees.
+#[diagnostic::on_unimplemented(
+    message = "`{Self}` is not a guarantee",
+    note = "links are `FairLoss`, `Stubborn`, `Reliable`, `Logged`, `Fifo` or `Authenticated`"
+)]
 pub trait Guarantee: Clone + Eq + Hash + Debug + 'static {}
 
 /// Fair-loss links (CGR module 2.1). A message that is sent infinitely often is delivered
@@ -257,6 +261,11 @@ impl Guarantee for Authenticated {}
 ///
 /// A layer that works over any reliable link uses the bound `Q: AtLeast<Reliable>`. Stacking it on
 /// a weaker link is a compile error.
+#[diagnostic::on_unimplemented(
+    message = "this layer needs `{G}` links, but it runs on `{Self}` links",
+    label = "the links are too weak",
+    note = "write `type Links = {G}`"
+)]
 pub trait AtLeast<G: Guarantee>: Guarantee {}
 
 impl<G: Guarantee> AtLeast<G> for G {}

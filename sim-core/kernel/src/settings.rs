@@ -27,6 +27,16 @@ pub trait Settings: Sized {
     /// Reads the parameters in declaration order. An invalid parameter is reported and replaced
     /// with a placeholder, so that one pass finds all errors. A scenario with errors is never run.
     fn read(reader: &mut dyn Reader) -> Self;
+
+    /// Adapts the settings to links that can deliver a message more than once.
+    fn expect_duplicates(&mut self) {}
+}
+
+/// The settings of a protocol without parameters and marks.
+impl Settings for () {
+    const MARKS: &'static [MarkInfo] = &[];
+
+    fn read(_: &mut dyn Reader) {}
 }
 
 /// Metadata for a mark, a named trace event that `sometimes` assertions can refer to.

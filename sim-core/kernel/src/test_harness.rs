@@ -11,7 +11,7 @@ use super::time::SimDuration;
 /// A test harness that passes events to one layer and collects its effects.
 ///
 /// By default the layer runs as node 0 of 3. Its clocks stay at zero until you call
-/// [`TestHarness::advance`].
+/// [`TestHarness::advance`]. [`harness`](crate::node::harness) creates one for a `Node`.
 ///
 /// ```
 /// use stormglass::prelude::*;
@@ -65,6 +65,10 @@ impl<P: Protocol> Emit<P> for EffectCollector<P> {
 
     fn env(&mut self) -> &mut Env {
         &mut self.env
+    }
+
+    fn env_ref(&self) -> &Env {
+        &self.env
     }
 }
 
@@ -141,6 +145,13 @@ impl<P: Protocol> TestHarness<P> {
     /// Returns the effects emitted since the previous call, excluding marks, gauges and samples.
     pub fn effects(&mut self) -> Vec<Effect<P>> {
         std::mem::take(&mut self.fx.effects)
+    }
+
+    /// Removes the effects from which `select` makes a value, and returns those values.
+    pub(crate) fn take_effects<T>(&mut self, select: impl Fn(&Effect<P>) -> Option<T>) -> Vec<T> {
+        let selected = self.fx.effects.iter().filter_map(&select).collect();
+        self.fx.effects.retain(|effect| select(effect).is_none());
+        selected
     }
 
     /// Returns the marks recorded since the previous call.

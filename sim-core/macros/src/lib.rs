@@ -1,13 +1,24 @@
-//! The `#[payload]` attribute, which implements all traits that a payload needs, and
-//! `#[derive(Settings)]`, which declares a protocol's parameters and marks. The `stormglass`
-//! prelude re-exports both.
+//! The `#[payload]` attribute, which implements all traits that a payload needs, `#[defaults]`, which
+//! completes a `Node`, and `#[derive(Settings)]`, which declares a protocol's parameters and marks.
+//! The `stormglass` prelude re-exports them.
 
+mod defaults;
+mod floats;
 mod payload;
 mod settings;
 
 use proc_macro::TokenStream;
 
 use payload::Dependencies;
+
+/// Completes an `impl Node`, and lets a registry accept its type.
+///
+/// It adds the associated types that the `impl` omits: no `Port`, `Timer` and `Uses`, and `()` for
+/// `Disk` and `Settings`. If the `impl` states a type but omits its handler, it does not compile.
+#[proc_macro_attribute]
+pub fn defaults(_: TokenStream, item: TokenStream) -> TokenStream {
+    defaults::expand(item.into()).into()
+}
 
 /// Implements the traits required of a message, request, indication, timer ID or disk write.
 ///
@@ -22,6 +33,8 @@ use payload::Dependencies;
 /// [`derive_more`](https://docs.rs/derive_more/2/derive_more/derive.Display.html) derives `Display`
 /// instead. A variant without a format then prints its name if it has no fields, or its only field.
 /// Formats require `use stormglass::prelude::*`.
+///
+/// A payload has `Float` in place of `f64`, which has no total order.
 #[proc_macro_attribute]
 pub fn stormglass_payload(args: TokenStream, item: TokenStream) -> TokenStream {
     payload::expand(args.into(), item.into(), Dependencies::Stormglass).into()
@@ -82,6 +95,7 @@ pub fn payload(args: TokenStream, item: TokenStream) -> TokenStream {
 /// | --- | --- |
 /// | `#[marks(name = "description", MARK, ..MARKS)]` | The marks: new ones, shared constants and shared slices. |
 /// | `#[settings(validate = path)]` | A `fn(&mut Self, &dyn Reader)` that checks the fields against each other. |
+/// | `#[settings(expect_duplicates = path)]` | A `fn(&mut Self)` that adapts the settings to links that can duplicate messages. |
 /// | `#[settings(context = name: Type = expression)]` | A variable for expressions, which `read_with` can override. |
 ///
 /// An enum with this derive is a parameter type whose options are its variants. Named fields of a

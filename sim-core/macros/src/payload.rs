@@ -5,6 +5,8 @@ use quote::quote;
 use syn::parse::Parser;
 use syn::{Data, DeriveInput, parse_quote};
 
+use crate::floats::replace_floats;
+
 /// The way in which the annotated crate reaches `serde` and `derive_more`.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Dependencies {
@@ -44,10 +46,16 @@ fn try_expand(
         Ok(())
     });
     options.parse2(args)?;
-    let input: DeriveInput = syn::parse2(item.clone()).map_err(|error| {
+    let mut input: DeriveInput = syn::parse2(item.clone()).map_err(|error| {
         let message = "`#[payload]` can only be applied to a struct or an enum";
         syn::Error::new(error.span(), message)
     })?;
+
+    let float_error = (dependencies == Dependencies::Stormglass)
+        .then(|| replace_floats(&mut input))
+        .flatten()
+        .map(syn::Error::into_compile_error);
+    let item = if float_error.is_some() { quote!(#input) } else { item.clone() };
 
     let (root, serde_path) = match dependencies {
         Dependencies::Direct => (None, None),
@@ -63,6 +71,7 @@ fn try_expand(
         ron_display = Some(display_as_ron(input));
     }
     Ok(quote! {
+        #float_error
         #[derive(
             #copy Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash,
             #root::serde::Serialize, #root::serde::Deserialize, #derived_display

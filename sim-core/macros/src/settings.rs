@@ -4,7 +4,7 @@ use proc_macro2::{Delimiter, Ident, TokenStream, TokenTree};
 use quote::{ToTokens, quote};
 use syn::{Attribute, Data, DataEnum, DeriveInput, Error, Field, Fields, LitStr, Result};
 
-const TYPE_KEYS: &[&str] = &["validate", "context", "example"];
+const TYPE_KEYS: &[&str] = &["validate", "context", "example", "expect_duplicates"];
 const VARIANT_KEYS: &[&str] = &["name", "omit_names"];
 const FIELD_KEYS: &[&str] = &[
     "name",
@@ -70,6 +70,9 @@ fn expand_struct(input: &DeriveInput, fields: &Fields, options: &Options) -> Res
         };
         body = quote!(Self::read_with(reader, #(#tokens)*));
     }
+    let expect_duplicates = options
+        .get("expect_duplicates")
+        .map(|adapt| quote!(fn expect_duplicates(&mut self) { #adapt(self) }));
     Ok(quote! {
         #read_with
         impl __settings::Settings for #name {
@@ -80,6 +83,8 @@ fn expand_struct(input: &DeriveInput, fields: &Fields, options: &Options) -> Res
             };
 
             fn read(reader: &mut dyn __settings::Reader) -> Self { #body }
+
+            #expect_duplicates
         }
         impl __metadata::ParameterType for #name {
             const KIND: __metadata::Kind<'static> = __metadata::Kind::Struct(

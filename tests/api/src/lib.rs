@@ -1,6 +1,6 @@
 use std::collections::BTreeSet;
 
-use stormglass::multicast::{Deliver, Multicast, MulticastPort, Reliable};
+use stormglass::multicast::{Deliver, Multicast, MulticastPort};
 use stormglass::prelude::*;
 
 /// The message that nodes send to each other.
@@ -11,44 +11,34 @@ pub struct Message {
 }
 
 /// The state of one node.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub struct Process {
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct Relay {
     delivered: BTreeSet<Message>,
 }
 
-impl Protocol for Process {
-    type Offers = MulticastPort<Text, Reliable>;
-    type Needs = Link<Message, Reliable>;
-    type Timer = Never;
-    type Disk = ();
-
-    fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
-        let message = match event {
-            Event::Boot(_) => return,
-            Event::Request(Multicast(text)) => Message { origin: fx.me(), text },
-            Event::Indication(Arrival { msg, .. }) => msg,
-        };
-        if self.delivered.insert(message.clone()) {
-            fx.send(Group::Others, message.clone());
-            fx.indicate(Deliver { origin: message.origin, payload: message.text });
-        }
-    }
-}
-
-/// The protocol in scenarios. Its fields would be its settings.
-#[derive(Clone, Debug, Settings)]
-pub struct Relay {}
-
-impl ProtocolSpec for Relay {
+#[defaults]
+impl Node for Relay {
     const INFO: ProtocolInfo = ProtocolInfo {
         messages: MessageComplexity::Approximate("n*(n-1)"),
         ..ProtocolInfo::new("Relay", "reliable multicast by relaying each new message")
     };
-    type Port = MulticastPort<Text, Reliable>;
+    type Message = Message;
     type Links = Reliable;
+    type Port = MulticastPort<Text, Reliable>;
 
-    fn layers(self, _: NodeId) -> impl Layers<Self> {
-        Process::default()
+    fn start(_disk: (), _cx: &Context<Self>) -> Self {
+        Relay { delivered: BTreeSet::new() }
+    }
+
+    fn on_request(&mut self, Multicast(text): Multicast<Text>, cx: &Context<Self>) {
+        self.on_message(cx.me(), Message { origin: cx.me(), text }, cx);
+    }
+
+    fn on_message(&mut self, _from: NodeId, message: Message, cx: &Context<Self>) {
+        if self.delivered.insert(message.clone()) {
+            cx.send(Group::Others, message.clone());
+            cx.indicate(Deliver { origin: message.origin, payload: message.text });
+        }
     }
 }
 

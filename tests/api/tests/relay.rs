@@ -36,8 +36,9 @@ fn runs_over_udp() -> Result<(), Box<dyn std::error::Error>> {
     let peers = Peers::new("relay", None, &peers)?;
 
     // UDP is a fair-loss link, so the protocol needs a layer that retransmits.
-    let stack = |_: &NodeContext| {
-        relay::Process::default().over(ReliableLink::new(RetransmissionConfig::default()))
+    let stack = |context: &NodeContext| {
+        let link = ReliableLink::new(RetransmissionConfig::default());
+        relay::Relay::protocol((), context.me).over(link)
     };
     let sender = host(NodeId(0), &peers, stack)?;
     let mut receiver = host(NodeId(1), &peers, stack)?;

@@ -40,7 +40,7 @@ pub fn run(load: Load, check_properties: bool) -> Sample {
         }
         Load::Eager { nodes } => {
             let program = |_| {
-                EagerMulticast::<u32>::new(Originator::Immediate, None)
+                EagerMulticast::<u32>::new(Originator::Immediate, true)
                     .over(BestEffortMulticast::<_, Reliable>::new())
                     .over(AssumedLink::new())
             };
@@ -127,7 +127,7 @@ fn with_leader(nodes: u32, commands: u32) -> Setup {
 /// Attaches a checker for each property that the protocol's port guarantees.
 pub fn attach_checkers<P, T: Payload, G>(sim: &mut Sim<'_, P>, nodes: u32)
 where
-    P: Node<Offers = MulticastPort<T, G>>,
+    P: NetworkStack<Offers = MulticastPort<T, G>>,
     G: Guarantees,
 {
     for property in G::GUARANTEED {
@@ -153,7 +153,7 @@ pub fn setup(nodes: u32, latency: Delay) -> Setup {
     setup
 }
 
-pub fn finish<P: Node>(sim: &mut Sim<'_, P>) -> RunStats {
+pub fn finish<P: NetworkStack>(sim: &mut Sim<'_, P>) -> RunStats {
     let outcome = sim.run();
     RunStats {
         deliveries: outcome.counters.received,

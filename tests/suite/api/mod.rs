@@ -1,7 +1,9 @@
 //! The public API of the `stormglass` crate, as the author of a protocol uses it.
 
 mod compatibility;
+mod examples;
 mod interface;
+mod node;
 mod payload;
 mod public_api;
 mod tour;

@@ -6,8 +6,8 @@ use std::path::Path;
 
 use run::testing::runs;
 
-#[path = "../../tour/acked.rs"]
-mod acked;
+use super::examples::acked;
+
 #[path = "../../../cli/examples/embed.rs"]
 mod embed;
 #[path = "../../tour/failover.rs"]
@@ -38,7 +38,7 @@ fn protocol_tutorial_works() {
         text.replace("\r\n", "\n")
     };
     let page = read("../docs/writing-a-protocol.md");
-    let (page, _) = page.split_once("## Stacking protocols").expect("the section should exist");
+    let (page, _) = page.split_once("## The context").expect("the section should exist");
     for (fence, file) in [("```rust\n", "tour/acked.rs"), ("```ron\n", "tour/acked.ron")] {
         let blocks = page.split(fence).skip(1).filter_map(|it| it.split("```").next());
         assert_eq!(blocks.collect::<Vec<_>>().join("\n"), read(file));
@@ -57,12 +57,16 @@ fn tutorials_quote_their_templates() {
             .replace("\r\n", "\n")
     };
     let page = read("docs/writing-a-protocol.md");
-    let (_, rest) = page.split_once("## Stacking protocols").expect("the section should exist");
-    let (layers, ports) = rest.split_once("## Custom requests").expect("the section should exist");
-    for (page, port) in [(layers, "consensus"), (ports, "custom")] {
-        let template = read(&format!("cli/commands/template/ports/{port}/lib.rs"));
-        for block in page.split("```rust\n").skip(1).filter_map(|it| it.split("```").next()) {
-            assert!(template.contains(block), "the template lacks:\n{block}");
+    let (_, rest) = page.split_once("## The context").expect("the section should exist");
+    let templates = ["service", "custom", "consensus"]
+        .map(|port| read(&format!("cli/commands/template/ports/{port}/lib.rs")));
+    for (page, sources) in [
+        (rest, [&templates[..], &[read("tests/tour/election.rs")]].concat()),
+        (&read("docs/layers.md"), vec![read("tests/tour/layer.rs")]),
+        (&read("README.md"), vec![read("tests/tour/relay.rs")]),
+    ] {
+        for block in page.split("```rust\n").skip(1).filter_map(|rest| rest.split("```").next()) {
+            assert!(sources.iter().any(|source| source.contains(block)), "no source has:\n{block}");
         }
     }
 }

@@ -37,7 +37,7 @@ fn message_outcomes(
     setup.fault_count = u32::try_from(crashes.len()).expect("the value should fit in a u32");
     setup.faults = crashes.to_vec();
     let mut sim = Sim::new(setup, |_| {
-        EagerMulticast::<u8>::new(Originator::Immediate, None)
+        EagerMulticast::<u8>::new(Originator::Immediate, true)
             .over(BestEffortMulticast::<_, Reliable>::new())
             .over(AssumedLink::new())
     });

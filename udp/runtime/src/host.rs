@@ -36,7 +36,7 @@ use engine::sim::{BootState, InstanceConfig, Sim};
 use engine::trace::MODEL_VERSION;
 use kernel::id::NodeId;
 use kernel::port::Ind;
-use kernel::protocol::Node;
+use kernel::protocol::NetworkStack;
 use kernel::shape::Shape;
 use kernel::time::{SimDuration, SimTime};
 use links::Keyring;
@@ -76,7 +76,7 @@ pub const DEFAULT_DRAIN_TIMEOUT: SimDuration = SimDuration::from_secs(1);
 ///
 /// # Errors
 /// Fails if the node cannot start. See [`Host::start`].
-pub fn host<P: Node>(
+pub fn host<P: NetworkStack>(
     me: NodeId,
     peers: &Peers,
     program: impl Fn(&NodeContext) -> P + Send + 'static,
@@ -244,7 +244,7 @@ impl<C> Host<'_, C> {
     /// or recording file cannot be used. A state file that the protocol would misread is left
     /// unchanged. Also fails if the protocol has a disk, without [`Host::state`] or
     /// [`Host::volatile`].
-    pub fn start<P: Node>(
+    pub fn start<P: NetworkStack>(
         self,
         program: impl Fn(&NodeContext) -> P + Send + 'static,
     ) -> Result<NodeHandle<P::Offers>, HostError>
@@ -299,7 +299,7 @@ impl<C> Host<'_, C> {
     ///
     /// # Errors
     /// Fails if the recording cannot be read or was made with another node or key.
-    pub fn replay<P: Node>(
+    pub fn replay<P: NetworkStack>(
         self,
         path: &Path,
         program: impl Fn(&NodeContext) -> P + 'static,
@@ -364,7 +364,7 @@ impl<C> Host<'_, C> {
 
     /// Opens the node's stable storage, if it has any, and persists its next incarnation number.
     /// Returns the store and the boot state.
-    fn next_incarnation<P: Node>(
+    fn next_incarnation<P: NetworkStack>(
         &self,
         build: impl FnOnce() -> P,
     ) -> Result<(Option<Store>, BootState), HostError> {

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use engine::sim::Bounds;
 use format::{DiagnosticStyle, Sources, Trust, render_diagnostic};
 use kernel::port_spec::PortSpec;
-use kernel::protocol_spec::ProtocolSpec;
+use kernel::protocol_spec::{HasSpec, ProtocolSpec};
 use registry::{LinkRequirement, Registry};
 use run::Verdict;
 use search::{
@@ -91,7 +91,7 @@ impl Check {
     /// Prepares a search of the protocol `P`, with the budget of `stormglass check`. `scenario` is a
     /// scenario file or a
     /// directory of them. Cargo runs tests in the directory of their package.
-    pub fn new<P: ProtocolSpec<Port: PortSpec, Links: LinkRequirement>>(
+    pub fn new<P: HasSpec<Spec: ProtocolSpec<Port: PortSpec, Links: LinkRequirement>>>(
         scenario: impl AsRef<Path>,
     ) -> Check {
         Check {

@@ -8,7 +8,7 @@ use format::{Scenario, Trust};
 use kernel::disk::Disk;
 use kernel::id::NodeId;
 use kernel::port_spec::PortSpec;
-use kernel::protocol_spec::{Layers, ProtocolSpec};
+use kernel::protocol_spec::{HasSpec, Layers, ProtocolSpec};
 use kernel::wire;
 use registry::{LinkRequirement, Registry};
 use ron::ser::PrettyConfig;
@@ -31,12 +31,12 @@ use crate::files::ScenarioFile;
 /// kind that has no sample. The current samples are then written to a file with the further
 /// extension `.new`. To accept them, rename it. Also panics if the scenario is invalid.
 #[track_caller]
-pub fn assert_compatible<P: ProtocolSpec<Port: PortSpec, Links: LinkRequirement>>(
+pub fn assert_compatible<P: HasSpec<Spec: ProtocolSpec<Port: PortSpec, Links: LinkRequirement>>>(
     scenario: impl Into<ScenarioSource>,
     samples: impl AsRef<Path>,
 ) {
     let scenario = read_scenario(&Registry::new().with::<P>(), &scenario.into());
-    if let Err(message) = scenario.and_then(|it| check(P::layers, &it, samples.as_ref())) {
+    if let Err(message) = scenario.and_then(|it| check(P::Spec::layers, &it, samples.as_ref())) {
         panic!("{message}");
     }
 }

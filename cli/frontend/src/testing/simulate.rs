@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use format::{Scenario, Sources, Trust};
 use kernel::port_spec::PortSpec;
-use kernel::protocol_spec::{ProtocolSpec, Terminal};
+use kernel::protocol_spec::{HasSpec, ProtocolSpec, Terminal};
 use kernel::time::format_instant;
 use registry::{LinkRequirement, Registry};
 use run::report::{Parts, TextOptions};
@@ -98,7 +98,7 @@ impl<T: AsRef<Path>> From<T> for ScenarioSource {
 /// scenario is invalid, if there are no seeds, or if more than 25% of the runs are inconclusive. A
 /// `sometimes` goal or an expected violation must occur with at least one seed.
 #[track_caller]
-pub fn simulate<P: ProtocolSpec<Port: PortSpec, Links: LinkRequirement>>(
+pub fn simulate<P: HasSpec<Spec: ProtocolSpec<Port: PortSpec, Links: LinkRequirement>>>(
     scenario: impl Into<ScenarioSource>,
     seeds: impl IntoIterator<Item = u64>,
     mut test: impl FnMut(&mut Simulation<'_, P>) + Send,

@@ -5,11 +5,14 @@ use std::fmt;
 use kernel::id::NodeId;
 use kernel::port::Ind;
 use kernel::protocol::StateSummary;
-use kernel::protocol_spec::ProtocolSpec;
+use kernel::protocol_spec::{HasSpec, ProtocolSpec};
 use kernel::time::{SimDuration, SimTime};
 use kernel::wire;
 use run::EncodedObservation;
 use search::script::{FaultHandle, ScriptError, Session};
+
+/// The type of the outputs of the protocol `P`.
+type Indication<P> = Ind<<<P as HasSpec>::Spec as ProtocolSpec>::Port>;
 
 /// An output of a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -30,14 +33,14 @@ pub struct Output<T> {
 /// # Panics
 /// Methods panic if an action is invalid, a wait times out or the run passes `stop.at`. The test
 /// then fails at the caller's line.
-pub struct Simulation<'a, P: ProtocolSpec> {
+pub struct Simulation<'a, P: HasSpec> {
     session: &'a mut Session,
-    outputs: Vec<Output<Ind<P::Port>>>,
+    outputs: Vec<Output<Indication<P>>>,
     /// The positions of the outputs that `wait_for_output` has not selected.
     unselected: Vec<usize>,
 }
 
-impl<'a, P: ProtocolSpec> Simulation<'a, P> {
+impl<'a, P: HasSpec> Simulation<'a, P> {
     pub(super) fn new(session: &'a mut Session) -> Self {
         let mut simulation = Simulation { session, outputs: Vec::new(), unselected: Vec::new() };
         simulation.act(|_| Ok(()));
@@ -84,7 +87,7 @@ impl<'a, P: ProtocolSpec> Simulation<'a, P> {
 
     /// Returns all outputs so far, oldest first.
     #[must_use]
-    pub fn outputs(&self) -> &[Output<Ind<P::Port>>] {
+    pub fn outputs(&self) -> &[Output<Indication<P>>] {
         &self.outputs
     }
 
@@ -132,7 +135,7 @@ impl<'a, P: ProtocolSpec> Simulation<'a, P> {
     pub fn wait_for_output<T>(
         &mut self,
         within: SimDuration,
-        mut select: impl FnMut(NodeId, &Ind<P::Port>) -> Option<T>,
+        mut select: impl FnMut(NodeId, &Indication<P>) -> Option<T>,
     ) -> T {
         let mut next = 0;
         let found = self.poll(within, |it| {
@@ -229,7 +232,7 @@ impl<'a, P: ProtocolSpec> Simulation<'a, P> {
     }
 }
 
-impl<P: ProtocolSpec> fmt::Debug for Simulation<'_, P> {
+impl<P: HasSpec> fmt::Debug for Simulation<'_, P> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Simulation").field("now", &self.now()).finish_non_exhaustive()
     }

@@ -46,7 +46,11 @@ impl Cluster {
         self.directory.path().join(name)
     }
 
-    fn start<P: Node>(&mut self, id: u32, program: fn(&NodeContext) -> P) -> NodeHandle<P::Offers> {
+    fn start<P: NetworkStack>(
+        &mut self,
+        id: u32,
+        program: fn(&NodeContext) -> P,
+    ) -> NodeHandle<P::Offers> {
         let state = self.path(&format!("n{id}.redb"));
         let mode = if state.exists() { OpenMode::Existing } else { OpenMode::Fresh };
         self.starts += 1;
@@ -71,7 +75,7 @@ fn next<O: Port>(node: &mut NodeHandle<O>) -> O::Indication {
 }
 
 /// Exchanges messages of random sizes, and checks the recordings against the link `protocol`.
-fn check_link<G: Guarantee, P: Node<Offers = Link<Text, G>>>(
+fn check_link<G: Guarantee, P: NetworkStack<Offers = Link<Text, G>>>(
     protocol: &str,
     program: fn(&NodeContext) -> P,
 ) {

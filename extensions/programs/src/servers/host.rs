@@ -120,7 +120,7 @@ impl Host {
         settings: ServersSettings,
         previous: Option<Hardware>,
         is_restart: bool,
-        mut fx: Fx<'_>,
+        fx: Fx<'_>,
     ) -> Host {
         // A machine mounts the scenario's directory even before it starts a program.
         require(settings.permit);
@@ -397,7 +397,7 @@ impl Host {
         if let StepEnd::Idle(next) = step.end {
             *deadline = next;
         }
-        fx.env().host.reads.syncs += step.syncs;
+        fx.env().host.reads.get_mut().syncs += step.syncs;
         self.marks.extend((0..step.syncs).map(|_| "sync"));
         self.hardware
             .machine

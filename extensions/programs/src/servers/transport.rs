@@ -198,7 +198,7 @@ impl Transport {
         self.request(SocketRequest::Close(id), fx);
     }
 
-    fn on_indication(&mut self, indication: SocketEvent<Frame>, mut fx: Fx<'_>) {
+    fn on_indication(&mut self, indication: SocketEvent<Frame>, fx: Fx<'_>) {
         let id = indication.connection();
         if matches!(indication, SocketEvent::Accepted(_)) {
             self.open(id, incoming_flow(id.client, fx.me(), ports(id)), fx);
@@ -292,5 +292,9 @@ impl Emit<Tcp<Frame>> for TcpEffects<'_> {
 
     fn env(&mut self) -> &mut Env {
         self.fx.env()
+    }
+
+    fn env_ref(&self) -> &Env {
+        self.fx.env_ref()
     }
 }

@@ -316,7 +316,7 @@ impl<Q: AtLeast<Reliable>> LeaseManager<Q> {
         let remaining = match expires_at {
             Some(expires_at) => self.remaining_time(expires_at, fx),
             None => {
-                let usable_term = SimDuration::from_nanos(term.as_nanos() - margin.as_nanos());
+                let usable_term = term - margin;
                 let end = LocalTime::from_nanos(requested_ns).after(usable_term);
                 end.since(fx.monotonic())
             }

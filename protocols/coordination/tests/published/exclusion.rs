@@ -46,7 +46,7 @@ impl Property<Exclusion> for EntryCounter {
 
 /// Runs a cluster in which `members` repeatedly request the critical section, and asserts ME1 and
 /// ME2. Returns the number of entries and the outcome.
-fn run_exclusion<P: Node<Offers = Exclusion>>(
+fn run_exclusion<P: NetworkStack<Offers = Exclusion>>(
     setup: Setup,
     members: Vec<NodeId>,
     (every, until): (SimDuration, SimDuration),
@@ -89,7 +89,7 @@ fn run_exclusion<P: Node<Offers = Exclusion>>(
     (entries, outcome)
 }
 
-fn maekawa() -> impl Node<Offers = Exclusion> {
+fn maekawa() -> impl NetworkStack<Offers = Exclusion> {
     AutoExit::new(ms(1)).over(Maekawa::new(None)).over(AssumedLink::<_, Fifo>::new())
 }
 

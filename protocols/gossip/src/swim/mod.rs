@@ -372,8 +372,7 @@ impl Swim {
                 if self.settings.max_health_multiplier > 0 {
                     // Use 80% of the ping timeout so that the nack arrives before the prober gives
                     // up.
-                    let nack_timeout =
-                        SimDuration::from_nanos(self.settings.ping_timeout.as_nanos() / 5 * 4);
+                    let nack_timeout = self.settings.ping_timeout / 5 * 4;
                     fx.arm(Timer::Proxy(probe), nack_timeout);
                 }
             }

@@ -137,7 +137,7 @@ impl Scoreboard {
         } else if is_recovering || self.sacked >= DUPLICATE_THRESHOLD {
             SimDuration::ZERO
         } else {
-            SimDuration::from_nanos(srtt.as_nanos() / 4)
+            srtt / 4
         };
         let before = self.pipe;
         self.deadline = None;

@@ -26,4 +26,8 @@ impl<P: Protocol> Emit<P> for CapturedEffects<'_, P> {
     fn env(&mut self) -> &mut Env {
         self.env
     }
+
+    fn env_ref(&self) -> &Env {
+        self.env
+    }
 }

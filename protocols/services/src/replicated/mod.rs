@@ -31,6 +31,7 @@ const DEFAULT_POLICY: CallPolicy = CallPolicy {
     link_wrong_role = "a client received a message meant for a server",
     rpc_message_rejected = "a node received an unexpected message",
 )]
+#[settings(expect_duplicates = Self::allow_duplicates)]
 pub struct ReplicatedServiceSettings {
     /// Number of servers, starting at node 0; the remaining nodes are clients.
     #[setting(default = 3, range = 1..=u32::MAX)]
@@ -52,6 +53,12 @@ pub struct ReplicatedServiceSettings {
     /// Margin for clock drift: a leader lease ends this much before the election timeout.
     #[setting(default = "10ms")]
     lease_margin: SimDuration,
+}
+
+impl ReplicatedServiceSettings {
+    fn allow_duplicates(&mut self) {
+        self.policy.links_duplicate = true;
+    }
 }
 
 impl ProtocolSpec for ReplicatedServiceSettings {
@@ -78,10 +85,6 @@ impl ProtocolSpec for ReplicatedServiceSettings {
     };
     type Port = Rpc<ExampleServices>;
     type Links = FairLoss;
-
-    fn expect_duplicates(&mut self) {
-        self.policy.links_duplicate = true;
-    }
 
     fn fault_assumptions(&self, _: u32) -> FaultAssumptions {
         FaultAssumptions::from(FaultTolerance::majority(self.servers)).exclude_if(

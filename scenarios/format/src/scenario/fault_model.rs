@@ -47,16 +47,18 @@ impl Scenario {
         self.stated_fault_model.map_or_else(|| self.declared_fault_model(), |it| it.model)
     }
 
-    /// Returns the model that the protocol declares. If it leaves the default, its types may imply
-    /// another one.
+    /// Returns the model that the protocol declares. If it leaves the default, its types or its
+    /// assumptions may imply another one.
     fn declared_fault_model(&self) -> FaultModel {
         let entry = &self.protocol.entry;
-        let has_tolerance = || self.protocol.spec.fault_assumptions(self.nodes).tolerance.is_some();
+        let assumptions = self.protocol.spec.fault_assumptions(self.nodes);
         let restarts_for_upgrade =
             |it: &FaultSpec| it.kind.is_upgrade() && !it.is_initial_upgrade();
         match entry.info.fault_model {
+            FaultModel::CrashStop if assumptions.claims_restarts() => FaultModel::CrashRecovery,
             FaultModel::CrashStop
-                if entry.required_links == LinkGuarantee::Authenticated && has_tolerance() =>
+                if entry.required_links == LinkGuarantee::Authenticated
+                    && assumptions.tolerance.is_some() =>
             {
                 FaultModel::Byzantine
             }

@@ -281,8 +281,7 @@ impl Chaos {
         let timeout_margin = timeout_margin.min(scenario.stop.at).saturating_mul(2);
         let extended_horizon =
             if timeout_margin > horizon { horizon.saturating_add(timeout_margin) } else { horizon };
-        let longest_outage =
-            SimDuration::from_nanos(scenario.stop.at.as_nanos() / 2).min(OUTAGE_MAX);
+        let longest_outage = (scenario.stop.at / 2).min(OUTAGE_MAX);
         let has_retransmission =
             !scenario.links.is_assumed() && scenario.links.guarantee() != LinkGuarantee::FairLoss;
         let max_latency = scenario.network.latency.sampler();

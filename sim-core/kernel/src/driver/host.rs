@@ -1,5 +1,7 @@
 //! The machine on which a node runs, and the faults that affect it.
 
+use core::cell::Cell;
+
 use super::adversary::Adversary;
 use crate::id::{NodeId, VersionId};
 use crate::time::SimDuration;
@@ -9,7 +11,7 @@ use crate::time::SimDuration;
 pub struct HostEnv {
     /// Counts of clock reads and sampled durations. The driver uses them to decide whether a clock
     /// or slowdown fault has fired, which is the case only if the node used an affected value.
-    pub reads: ReadCounts,
+    pub reads: Cell<ReadCounts>,
     /// The size of the largest message that fits in one packet, in bytes.
     pub packet_bytes: u32,
     /// The time until this node's uplink has transmitted everything that the node has sent,
@@ -37,10 +39,20 @@ pub struct HostEnv {
     pub is_real_time: bool,
 }
 
+impl HostEnv {
+    /// Adds to the counts of reads, which a shared reference can do.
+    #[inline]
+    pub fn count(&self, add: impl FnOnce(&mut ReadCounts)) {
+        let mut reads = self.reads.get();
+        add(&mut reads);
+        self.reads.set(reads);
+    }
+}
+
 impl Default for HostEnv {
     fn default() -> HostEnv {
         HostEnv {
-            reads: ReadCounts::default(),
+            reads: Cell::default(),
             packet_bytes: u32::MAX,
             uplink_backlog: SimDuration::ZERO,
             adversary: Adversary::default(),

@@ -95,7 +95,8 @@ pub struct StateSummary {
 /// The `Clone + Eq + Hash` bounds let drivers fork, compare and explore states. They also rule out
 /// `HashMap` fields, whose iteration order is nondeterministic.
 ///
-/// The [module](crate::protocol) describes the execution model. [`Effects`] lists what a handler
+/// A whole protocol is simpler as a [`Node`](crate::node::Node). The [module](crate::protocol)
+/// describes the execution model. [`Effects`] lists what a handler
 /// can do, and [`ProtocolSpec`](crate::protocol_spec::ProtocolSpec) makes a protocol available to
 /// scenarios.
 ///
@@ -312,6 +313,9 @@ pub trait Emit<P: Protocol> {
 
     /// Returns the node's environment.
     fn env(&mut self) -> &mut Env;
+
+    /// Returns the node's environment for reading.
+    fn env_ref(&self) -> &Env;
 }
 
 impl<P: Protocol, E: Emit<P> + ?Sized> Emit<P> for &mut E {
@@ -324,8 +328,14 @@ impl<P: Protocol, E: Emit<P> + ?Sized> Emit<P> for &mut E {
     fn env(&mut self) -> &mut Env {
         (**self).env()
     }
+
+    #[inline]
+    fn env_ref(&self) -> &Env {
+        (**self).env_ref()
+    }
 }
 
+#[diagnostic::do_not_recommend]
 impl<P: Protocol, E: Emit<P>> Effects<P> for E {}
 
 /// The API that an event handler uses to emit effects and to read its environment.
@@ -374,6 +384,12 @@ pub trait Effects<P: Protocol>: Emit<P> {
         self.emit(Effect::Arm(timer, duration));
     }
 
+    /// Like [`Effects::arm`], for a time of the [monotonic clock](Effects::monotonic). If that time
+    /// has passed, the timer fires at once.
+    fn arm_at(&mut self, timer: P::Timer, deadline: LocalTime) {
+        self.arm(timer, deadline - self.monotonic());
+    }
+
     /// Cancels a timer. Does nothing if the timer is not pending.
     fn disarm(&mut self, timer: P::Timer) {
         self.emit(Effect::Disarm(timer));
@@ -385,24 +401,24 @@ pub trait Effects<P: Protocol>: Emit<P> {
     }
 
     /// Returns the ID of this node.
-    fn me(&mut self) -> NodeId {
-        self.env().me
+    fn me(&self) -> NodeId {
+        self.env_ref().me
     }
 
     /// Returns the number of nodes, including this one.
-    fn nodes(&mut self) -> u32 {
-        self.env().nodes
+    fn nodes(&self) -> u32 {
+        self.env_ref().nodes
     }
 
     /// Returns whether `node` was a member of the group at the start of the run. If `node` joins
     /// later, a protocol should wait for it only after receiving a message from it.
-    fn is_initial_member(&mut self, node: NodeId) -> bool {
-        self.env().late_joiners.binary_search(&node).is_err()
+    fn is_initial_member(&self, node: NodeId) -> bool {
+        self.env_ref().late_joiners.binary_search(&node).is_err()
     }
 
     /// Returns the number of this node's neighbors in the overlay.
-    fn degree(&mut self) -> u32 {
-        let env = self.env();
+    fn degree(&self) -> u32 {
+        let env = self.env_ref();
         env.overlay.degree(env.me)
     }
 
@@ -410,23 +426,23 @@ pub trait Effects<P: Protocol>: Emit<P> {
     ///
     /// # Panics
     /// Panics if `index` is not less than the node's degree.
-    fn neighbor(&mut self, index: u32) -> NodeId {
-        let env = self.env();
+    fn neighbor(&self, index: u32) -> NodeId {
+        let env = self.env_ref();
         env.overlay.neighbor(env.me, index)
     }
 
     /// Reads this node's wall clock, which can be skewed, drift or jump backward.
-    fn now(&mut self) -> LocalTime {
-        let env = self.env();
-        env.host.reads.wall += 1;
+    fn now(&self) -> LocalTime {
+        let env = self.env_ref();
+        env.host.count(|reads| reads.wall += 1);
         env.now
     }
 
     /// Reads this node's monotonic clock, which can drift but never jumps. Timers use this clock.
     /// It restarts at zero after a crash, so a reading has no meaning in another incarnation.
-    fn monotonic(&mut self) -> LocalTime {
-        let env = self.env();
-        env.host.reads.monotonic += 1;
+    fn monotonic(&self) -> LocalTime {
+        let env = self.env_ref();
+        env.host.count(|reads| reads.monotonic += 1);
         env.monotonic
     }
 
@@ -502,11 +518,11 @@ pub trait Effects<P: Protocol>: Emit<P> {
 }
 
 /// A complete program for one node: a protocol stack that needs only the raw network.
-pub trait Node: Protocol<Needs = Net<Self::Wire>> {
+pub trait NetworkStack: Protocol<Needs = Net<Self::Wire>> {
     /// The type of the messages sent over the network.
     type Wire: Payload;
 }
 
-impl<W: Payload, P: Protocol<Needs = Net<W>>> Node for P {
+impl<W: Payload, P: Protocol<Needs = Net<W>>> NetworkStack for P {
     type Wire = W;
 }

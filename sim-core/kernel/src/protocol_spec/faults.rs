@@ -24,6 +24,13 @@ impl FaultAssumptions {
         FaultAssumptions { recovery_mark: Some(mark), ..self }
     }
 
+    /// Returns whether these limits are about restarts, so that the protocol claims to survive them.
+    #[must_use]
+    pub fn claims_restarts(&self) -> bool {
+        let rule = self.tolerance.map(|tolerance| tolerance.rule);
+        rule == Some(FaultTolerance::ALL_RESTART.rule) || self.recovery_mark.is_some()
+    }
+
     /// Removes the exclusion of a family.
     pub fn include(&mut self, family: FaultFamily) {
         self.exclusions.retain(|(it, _)| *it != family);
@@ -113,7 +120,8 @@ impl FaultTolerance {
         faultable_nodes: FaultTolerance::ANY_NODE,
     };
 
-    /// The fault tolerance of a protocol that tolerates no permanent crash.
+    /// The fault tolerance of a protocol that survives restarts, but no permanent crash. It implies the
+    /// crash-recovery model.
     pub const ALL_RESTART: FaultTolerance =
         FaultTolerance { rule: "every crashed node must restart", ..FaultTolerance::NO_CRASH };
 

@@ -20,8 +20,8 @@ pub struct ProtocolInfo {
     /// The layers of the protocol stack, from top to bottom.
     pub layers: &'static [&'static str],
     /// The node failures that the protocol tolerates. `check` injects them, and a run
-    /// reports a fault outside this model. A protocol that leaves the default but has a `Disk` type
-    /// claims the crash-recovery model.
+    /// reports a fault outside this model. A protocol that leaves the default but has a `Disk` type,
+    /// or whose fault assumptions are about restarts, claims the crash-recovery model.
     pub fault_model: FaultModel,
     /// Pairs of a fault that a scenario must not inject and the suggested alternative. The default
     /// lists `Kill`, which a protocol has to [implement](crate::driver::Kills).

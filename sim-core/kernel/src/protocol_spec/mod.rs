@@ -29,13 +29,29 @@ pub use instrumentation::{Instrumentation, Label, LabeledGraph, LabeledValues, M
 pub use properties::{Checks, Obligations, Properties};
 pub use roles::Roles;
 
-/// A protocol that scenarios can use. To add one, derive [`Settings`] and implement this trait for
-/// its settings struct, then add the type to a registry.
+/// A type that stands for a protocol in scenarios: a [`Node`](crate::node::Node) with `#[defaults]`,
+/// or a [`ProtocolSpec`].
 #[diagnostic::on_unimplemented(
     message = "`{Self}` cannot be used as a protocol in scenarios",
-    label = "this type does not implement `ProtocolSpec`",
-    note = "register the protocol's settings type, which has `impl ProtocolSpec for ..`; \
-        `ProtocolSpec::layers` builds the process from it"
+    label = "neither a `Node` with `#[defaults]` nor a `ProtocolSpec`",
+    note = "put `#[defaults]` on `impl Node for {Self}`, which also adds the types that you omit",
+    note = "for a stack of layers, register its settings type, which has `impl ProtocolSpec for ..`"
+)]
+pub trait HasSpec {
+    /// The description of the protocol.
+    type Spec: ProtocolSpec;
+}
+
+#[diagnostic::do_not_recommend]
+impl<S: ProtocolSpec> HasSpec for S {
+    type Spec = S;
+}
+
+/// A stack of layers that scenarios can use. To add one, derive [`Settings`] and implement this trait
+/// for its settings struct, then add the type to a registry.
+#[diagnostic::on_unimplemented(
+    message = "`{Self}` cannot be used as a protocol in scenarios",
+    label = "neither a `Node` with `#[defaults]` nor a `ProtocolSpec`"
 )]
 pub trait ProtocolSpec: Settings + Clone + Debug + Send + Sync + 'static {
     /// The name, documentation and guarantees.
@@ -114,9 +130,6 @@ pub trait ProtocolSpec: Settings + Clone + Debug + Send + Sync + 'static {
     /// [IDs](crate::id::VersionId). A protocol that supports `Kill` changes its version without a
     /// boot, so it must keep the settings of all versions.
     fn link_versions(_versions: &mut [Self], _reader: &dyn Reader) {}
-
-    /// Adapts the settings to links that can deliver a message more than once.
-    fn expect_duplicates(&mut self) {}
 
     /// Builds the layers of `node` above the links. The scenario selects the links.
     fn layers(self, node: NodeId) -> impl Layers<Self>;

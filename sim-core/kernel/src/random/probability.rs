@@ -141,6 +141,14 @@ impl Probability {
     }
 }
 
+impl TryFrom<f64> for Probability {
+    type Error = ProbabilityError;
+
+    fn try_from(p: f64) -> Result<Probability, ProbabilityError> {
+        Probability::from_f64(p)
+    }
+}
+
 impl FromStr for Probability {
     type Err = ProbabilityError;
 

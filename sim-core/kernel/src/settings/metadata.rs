@@ -7,6 +7,7 @@ use std::path::PathBuf;
 
 use super::{MarkInfo, Named, Reader, SpannedText, Variation};
 use crate::either::Never;
+use crate::float::Float;
 use crate::id::NodeId;
 use crate::random::{Delay, Probability, Sampler};
 use crate::text::Text;
@@ -206,6 +207,7 @@ parameter_types! {
     u64: Kind::Integer(0..=u64::MAX);
     i32: Kind::SignedInteger(i32::MIN..=i32::MAX);
     f64: Kind::Number(f64::MIN..=f64::MAX);
+    Float: Kind::Number(f64::MIN..=f64::MAX) => Float;
     Probability: Kind::Probability;
     SimDuration: Kind::Duration;
     Delay: Kind::Delay;
@@ -259,6 +261,14 @@ macro_rules! ranged {
 }
 
 ranged!(u8: Integer, u16: Integer, u32: Integer, u64: Integer, i32: SignedInteger, f64: Number; Option, Vec);
+
+impl Ranged for Float {
+    type Bound = f64;
+
+    fn kind(range: RangeInclusive<f64>) -> Kind<'static> {
+        Kind::Number(range)
+    }
+}
 
 /// Concatenates lists of marks. `N` must be their total length.
 #[must_use]

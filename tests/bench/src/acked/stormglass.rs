@@ -18,7 +18,7 @@ pub fn run(nodes: u32, runs: u64, check_properties: bool) -> Sample {
     let keys = Keyring::all_from_seed(1);
     let program = |node| {
         let layers = || {
-            let eager = EagerMulticast::<Text>::new(Originator::Immediate, None);
+            let eager = EagerMulticast::<Text>::new(Originator::Immediate, true);
             eager.over(BestEffortMulticast::new())
         };
         let link = AnyLink::new(LinkConfig::Reliable(RetransmissionConfig::default()), keys(node));

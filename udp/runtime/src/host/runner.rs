@@ -1,7 +1,7 @@
 //! The startup state and main function of a hosted node's thread.
 
 use engine::sim::{BootState, DEFAULT_MTU, InstanceConfig, Limits, Setup, Sim, StopReason};
-use kernel::protocol::Node;
+use kernel::protocol::NetworkStack;
 use kernel::random::Delay;
 use kernel::time::SimDuration;
 
@@ -34,7 +34,7 @@ pub(super) struct FinalState {
 
 impl NodeRunner {
     /// Builds the protocol and runs it until the application stops the node or an error occurs.
-    pub(super) fn run<P: Node>(
+    pub(super) fn run<P: NetworkStack>(
         mut self,
         program: impl Fn(&NodeContext) -> P + 'static,
     ) -> Result<FinalState, HostError> {

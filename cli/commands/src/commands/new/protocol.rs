@@ -50,12 +50,14 @@ pub enum PortTemplate {
     Multicast,
     /// A reliable point-to-point link
     Link,
-    /// Uniform consensus, stacked on multicast and a failure detector
+    /// Uniform consensus, which uses a failure detector
     Consensus,
     /// An atomic register
     Register,
     /// Your own requests, outputs and properties
     Custom,
+    /// Clients that retry, and a server with a log
+    Service,
 }
 
 impl PortTemplate {
@@ -63,8 +65,8 @@ impl PortTemplate {
     const fn features(self) -> &'static [&'static str] {
         match self {
             PortTemplate::Multicast => &["multicast"],
-            PortTemplate::Link | PortTemplate::Custom => &[],
-            PortTemplate::Consensus => &["consensus", "detectors", "multicast"],
+            PortTemplate::Link | PortTemplate::Custom | PortTemplate::Service => &[],
+            PortTemplate::Consensus => &["consensus", "detectors"],
             PortTemplate::Register => &["replication"],
         }
     }
@@ -81,6 +83,7 @@ impl PortTemplate {
             PortTemplate::Link => port_files!("link"),
             PortTemplate::Register => port_files!("register"),
             PortTemplate::Custom => port_files!("custom", "scenarios__crate0.forgets.snap"),
+            PortTemplate::Service => port_files!("service", "scenarios__crate0.no-keys.snap"),
         }
     }
 }

@@ -1,11 +1,10 @@
-//! Flooding uniform consensus, stacked on best-effort multicast and a perfect failure detector
-//! (Cachin, Guerraoui and Rodrigues, Algorithm 5.3).
+//! Flooding uniform consensus, which uses a perfect failure detector (Cachin, Guerraoui and
+//! Rodrigues, Algorithm 5.3).
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use stormglass::consensus::{Consensus, Decide, Propose, Uniform};
 use stormglass::detectors::{Accurate, Detector, DetectorEvent, PerfectDetector};
-use stormglass::multicast::{BestEffort, BestEffortMulticast, Deliver, Multicast, MulticastPort};
 use stormglass::prelude::*;
 
 /// Returns a registry with this crate's protocol and the built-in protocols.
@@ -22,83 +21,10 @@ pub struct Proposal {
     values: BTreeSet<Text>,
 }
 
-/// The consensus layer of one node.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-struct Flooding {
-    last_round: u32,
-    /// The current round, or 0 before the node knows a value.
-    round: u32,
-    values: BTreeSet<Text>,
-    /// The values that each node has sent in each round.
-    received: BTreeMap<(u32, NodeId), BTreeSet<Text>>,
-    crashed: BTreeSet<NodeId>,
-}
-
-impl Protocol for Flooding {
-    type Offers = Consensus<Text, Uniform>;
-    type Needs = EitherPort<MulticastPort<Proposal, BestEffort>, Detector<Accurate>>;
-    type Timer = Never;
-    type Disk = ();
-
-    fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
-        match event {
-            Event::Request(Propose(value)) => self.join(BTreeSet::from([value]), fx),
-            Event::Indication(Either::Left(Deliver { origin, payload })) => {
-                self.join(payload.values.clone(), fx);
-                self.received
-                    .insert((payload.round, origin), payload.values);
-            }
-            Event::Indication(Either::Right(DetectorEvent::Suspect(node))) => {
-                self.crashed.insert(node);
-            }
-            _ => (),
-        }
-        self.finish_rounds(fx);
-    }
-}
-
-impl Flooding {
-    /// Starts the first round with `values`, unless it has already started.
-    fn join(&mut self, values: BTreeSet<Text>, fx: &mut impl Effects<Self>) {
-        if self.round == 0 {
-            self.values = values;
-            self.next_round(fx);
-        }
-    }
-
-    /// Multicasts the known values, or decides the smallest one after the last round.
-    fn next_round(&mut self, fx: &mut impl Effects<Self>) {
-        self.round += 1;
-        let round = self.round;
-        let values = self.values.clone();
-        if round <= self.last_round {
-            fx.request(Either::Left(Multicast(Proposal { round, values })));
-        } else if let Some(value) = values.into_iter().next() {
-            fx.indicate(Decide(value));
-        }
-    }
-
-    /// Finishes each round in which every node has either sent its values or crashed.
-    fn finish_rounds(&mut self, fx: &mut impl Effects<Self>) {
-        while (1..=self.last_round).contains(&self.round) {
-            let mut values = BTreeSet::new();
-            for node in (0..fx.nodes()).map(NodeId) {
-                match self.received.get(&(self.round, node)) {
-                    Some(received) => values.extend(received.iter().cloned()),
-                    None if self.crashed.contains(&node) => (),
-                    None => return,
-                }
-            }
-            self.values.extend(values);
-            self.next_round(fx);
-        }
-    }
-}
-
 /// The protocol's settings in a scenario.
 #[derive(Clone, Debug, Settings)]
 #[marks(stormglass::detectors::PROCESS_DETECTED)]
-pub struct Protocol0 {
+pub struct Options {
     /// Number of rounds. With as many rounds as nodes, the protocol tolerates any number of
     /// crashes.
     #[setting(default = 3, range = 1..=100)]
@@ -108,20 +34,91 @@ pub struct Protocol0 {
     detect_every: SimDuration,
 }
 
-impl ProtocolSpec for Protocol0 {
+/// The state of one node.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+pub struct Protocol0 {
+    /// The current round, or 0 before the node knows a value.
+    round: u32,
+    values: BTreeSet<Text>,
+    /// The values that each node has sent in each round.
+    received: BTreeMap<(u32, NodeId), BTreeSet<Text>>,
+    crashed: BTreeSet<NodeId>,
+}
+
+#[defaults]
+impl Node for Protocol0 {
     const INFO: ProtocolInfo = ProtocolInfo {
         is_synchronous: true,
         ..ProtocolInfo::new("Protocol0", "Flooding uniform consensus")
     };
-    type Port = Consensus<Text, Uniform>;
+    type Message = Proposal;
     type Links = Reliable;
+    type Port = Consensus<Text, Uniform>;
+    type Settings = Options;
+    type Uses = Detector<Accurate>;
 
-    fn layers(self, _: NodeId) -> impl Layers<Self> {
-        let consensus = Flooding {
-            last_round: self.rounds,
-            ..Flooding::default()
-        };
-        let detector = PerfectDetector::new(self.detect_every);
-        consensus.over(BestEffortMulticast::new().beside(detector))
+    fn layers(options: Options, _node: NodeId) -> impl Below<Self> {
+        PerfectDetector::new(options.detect_every)
+    }
+
+    fn on_indication(&mut self, event: DetectorEvent, cx: &Context<Self>) {
+        if let DetectorEvent::Suspect(node) = event {
+            self.crashed.insert(node);
+            self.finish_rounds(cx);
+        }
+    }
+
+    fn start(_disk: (), _cx: &Context<Self>) -> Self {
+        Self::default()
+    }
+
+    fn on_request(&mut self, Propose(value): Propose<Text>, cx: &Context<Self>) {
+        self.join(BTreeSet::from([value]), cx);
+        self.finish_rounds(cx);
+    }
+
+    fn on_message(&mut self, from: NodeId, proposal: Proposal, cx: &Context<Self>) {
+        self.join(proposal.values.clone(), cx);
+        self.received
+            .insert((proposal.round, from), proposal.values);
+        self.finish_rounds(cx);
+    }
+}
+
+impl Protocol0 {
+    /// Starts the first round with `values`, unless it has already started.
+    fn join(&mut self, values: BTreeSet<Text>, cx: &Context<Self>) {
+        if self.round == 0 {
+            self.values = values;
+            self.next_round(cx);
+        }
+    }
+
+    /// Multicasts the known values, or decides the smallest one after the last round.
+    fn next_round(&mut self, cx: &Context<Self>) {
+        self.round += 1;
+        let round = self.round;
+        let values = self.values.clone();
+        if round <= cx.settings().rounds {
+            cx.send(Group::All, Proposal { round, values });
+        } else if let Some(value) = values.into_iter().next() {
+            cx.indicate(Decide(value));
+        }
+    }
+
+    /// Finishes each round in which every node has either sent its values or crashed.
+    fn finish_rounds(&mut self, cx: &Context<Self>) {
+        while (1..=cx.settings().rounds).contains(&self.round) {
+            let mut values = BTreeSet::new();
+            for node in (0..cx.nodes()).map(NodeId) {
+                match self.received.get(&(self.round, node)) {
+                    Some(received) => values.extend(received.iter().cloned()),
+                    None if self.crashed.contains(&node) => (),
+                    None => return,
+                }
+            }
+            self.values.extend(values);
+            self.next_round(cx);
+        }
     }
 }

@@ -25,93 +25,83 @@ pub enum Output {
 }
 
 #[payload]
-enum Message {
+pub enum Message {
     #[display("Ask({_0})")]
     Ask(MsgId),
     #[display("Grant({_0}, {_1})")]
     Grant(MsgId, u32),
 }
 
-const DISPENSER: NodeId = NodeId(0);
-
-/// The state of one node.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-struct Process {
-    persists: bool,
-    last_ticket: u32,
-    ids: MsgIdGenerator,
-    pending: BTreeSet<MsgId>,
-}
-
-impl Protocol for Process {
-    type Offers = Interface<Request, Output>;
-    type Needs = Link<Message, FairLoss>;
-    type Timer = MsgId;
-    type Disk = Persisted<u32>;
-
-    fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
-        match event {
-            Event::Boot(boot) => {
-                self.last_ticket = boot.disk.0;
-                self.ids.boot(boot.incarnation);
-            }
-            Event::Request(Request::Take) => {
-                let id = self.ids.next(fx.me());
-                self.pending.insert(id);
-                ask(id, fx);
-            }
-            Event::Timer(id) => ask(id, fx),
-            Event::Indication(Arrival { from, msg }) => match msg {
-                Message::Ask(id) => {
-                    self.last_ticket += 1;
-                    if self.persists {
-                        fx.persist(self.last_ticket);
-                    }
-                    fx.notify(Output::Served(from));
-                    fx.send(from, Message::Grant(id, self.last_ticket));
-                }
-                Message::Grant(id, number) => {
-                    if self.pending.remove(&id) {
-                        fx.disarm(id);
-                        fx.respond(Request::Take, Output::Ticket(number));
-                    }
-                }
-            },
-        }
-    }
-}
-
-/// Asks for a ticket, and sets the timer that retries.
-fn ask(id: MsgId, fx: &mut impl Effects<Process>) {
-    fx.send(DISPENSER, Message::Ask(id));
-    fx.arm(id, SimDuration::from_millis(50));
-}
-
 /// The protocol's settings in a scenario, as in `Protocol0(persist: false)`.
 #[derive(Clone, Debug, Settings)]
-pub struct Protocol0 {
+pub struct Options {
     /// Persist the counter of the dispenser.
     #[setting(default = true)]
     persist: bool,
 }
 
-impl ProtocolSpec for Protocol0 {
-    const INFO: ProtocolInfo = ProtocolInfo::new("Protocol0", "A ticket dispenser");
-    type Port = Interface<Request, Output>;
-    type Links = FairLoss;
+const DISPENSER: NodeId = NodeId(0);
 
-    fn layers(self, _: NodeId) -> impl Layers<Self> {
-        Process {
-            persists: self.persist,
-            ..Process::default()
+/// The state of one node.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct Protocol0 {
+    last_ticket: u32,
+    pending: BTreeSet<MsgId>,
+}
+
+#[defaults]
+impl Node for Protocol0 {
+    const INFO: ProtocolInfo = ProtocolInfo::new("Protocol0", "A ticket dispenser");
+    type Message = Message;
+    type Links = FairLoss;
+    type Port = Interface<Request, Output>;
+    type Timer = MsgId;
+    type Disk = Persisted<u32>;
+    type Settings = Options;
+
+    fn start(Persisted(last_ticket): Persisted<u32>, _cx: &Context<Self>) -> Self {
+        Self {
+            last_ticket,
+            pending: BTreeSet::new(),
         }
     }
 
-    fn fault_assumptions(&self, _: u32) -> FaultAssumptions {
+    fn on_request(&mut self, Request::Take: Request, cx: &Context<Self>) {
+        let id = cx.unique_id();
+        self.pending.insert(id);
+        self.on_timer(id, cx);
+    }
+
+    /// Asks for a ticket, and sets the timer that retries.
+    fn on_timer(&mut self, id: MsgId, cx: &Context<Self>) {
+        cx.send(DISPENSER, Message::Ask(id));
+        cx.arm(id, SimDuration::from_millis(50));
+    }
+
+    fn on_message(&mut self, from: NodeId, message: Message, cx: &Context<Self>) {
+        match message {
+            Message::Ask(id) => {
+                self.last_ticket += 1;
+                if cx.settings().persist {
+                    cx.persist(self.last_ticket);
+                }
+                cx.notify(Output::Served(from));
+                cx.send(from, Message::Grant(id, self.last_ticket));
+            }
+            Message::Grant(id, number) => {
+                if self.pending.remove(&id) {
+                    cx.disarm(id);
+                    cx.respond(Request::Take, Output::Ticket(number));
+                }
+            }
+        }
+    }
+
+    fn fault_assumptions(_options: &Options, _nodes: u32) -> FaultAssumptions {
         FaultTolerance::ALL_RESTART.into()
     }
 
-    fn properties(&self, properties: &mut Properties<Self::Port>) {
+    fn properties(_options: &Options, properties: &mut Properties<Self::Port>) {
         properties.safety(
             "distinct",
             "No two tickets have the same number.",

@@ -10,13 +10,6 @@ pub fn registry() -> Registry {
         .and(stormglass::builtin_registry())
 }
 
-/// The state of one node.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
-struct Process {
-    server: NodeId,
-    value: Option<Text>,
-}
-
 /// The messages that nodes send to each other.
 #[payload]
 pub enum Message {
@@ -24,52 +17,51 @@ pub enum Message {
     Response(Reply<Text>),
 }
 
-impl Protocol for Process {
-    type Offers = Register<Text, Atomic>;
-    type Needs = Link<Message, Fifo>;
-    type Timer = Never;
-    type Disk = ();
-
-    fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
-        match event {
-            Event::Boot(_) => (),
-            Event::Request(operation) => fx.send(self.server, Message::Request(operation)),
-            Event::Indication(Arrival { from, msg }) => match msg {
-                Message::Request(RegisterOperation::Write(value)) => {
-                    self.value = Some(value.clone());
-                    fx.send(from, Message::Response(Reply::Wrote(value)));
-                }
-                Message::Request(RegisterOperation::Read(id)) => {
-                    let values = self.value.iter().cloned().collect();
-                    fx.send(from, Message::Response(Reply::Value(id, values)));
-                }
-                Message::Response(reply) => fx.indicate(reply),
-            },
-        }
-    }
-}
-
 /// The protocol's settings in a scenario.
 #[derive(Clone, Debug, Settings)]
-pub struct Protocol0 {
+pub struct Options {
     /// Node that stores the value.
     #[setting(default = 0)]
     server: NodeId,
 }
 
-impl ProtocolSpec for Protocol0 {
-    const INFO: ProtocolInfo = ProtocolInfo::new("Protocol0", "Atomic register on one server");
-    type Port = Register<Text, Atomic>;
-    type Links = Fifo;
+/// The state of one node.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct Protocol0 {
+    value: Option<Text>,
+}
 
-    fn fault_assumptions(&self, _: u32) -> FaultAssumptions {
-        FaultTolerance::NO_CRASH.into()
+#[defaults]
+impl Node for Protocol0 {
+    const INFO: ProtocolInfo = ProtocolInfo::new("Protocol0", "Atomic register on one server");
+    type Message = Message;
+    type Links = Fifo;
+    type Port = Register<Text, Atomic>;
+    type Settings = Options;
+
+    fn start(_disk: (), _cx: &Context<Self>) -> Self {
+        Self { value: None }
     }
 
-    fn layers(self, _: NodeId) -> impl Layers<Self> {
-        Process {
-            server: self.server,
-            value: None,
+    fn on_request(&mut self, operation: RegisterOperation<Text>, cx: &Context<Self>) {
+        cx.send(cx.settings().server, Message::Request(operation));
+    }
+
+    fn on_message(&mut self, from: NodeId, message: Message, cx: &Context<Self>) {
+        match message {
+            Message::Request(RegisterOperation::Write(value)) => {
+                self.value = Some(value.clone());
+                cx.send(from, Message::Response(Reply::Wrote(value)));
+            }
+            Message::Request(RegisterOperation::Read(id)) => {
+                let values = self.value.iter().cloned().collect();
+                cx.send(from, Message::Response(Reply::Value(id, values)));
+            }
+            Message::Response(reply) => cx.indicate(reply),
         }
+    }
+
+    fn fault_assumptions(_options: &Options, _nodes: u32) -> FaultAssumptions {
+        FaultTolerance::NO_CRASH.into()
     }
 }

@@ -124,21 +124,12 @@ where
     Q: Guarantee,
 {
     #[cold]
-    fn on(
-        &mut self,
-        honest: &mut P,
-        event: Event<Byzantine<P>>,
-        mut fx: &mut dyn Emit<Byzantine<P>>,
-    ) {
+    fn on(&mut self, honest: &mut P, event: Event<Byzantine<P>>, fx: &mut dyn Emit<Byzantine<P>>) {
         let Adversary { attack, second } = self;
         if let Event::Indication(arrival) = &event
             && attack.has_replay_behavior()
         {
-            attack.on_arrival(
-                arrival.from,
-                AnyMessage::new(arrival.msg.clone()),
-                Effects::me(&mut fx),
-            );
+            attack.on_arrival(arrival.from, AnyMessage::new(arrival.msg.clone()), Effects::me(&fx));
         }
         match second {
             Some(second) => second.on(honest, attack, event, fx),
@@ -201,6 +192,11 @@ where
     #[inline]
     fn env(&mut self) -> &mut Env {
         self.fx.env()
+    }
+
+    #[inline]
+    fn env_ref(&self) -> &Env {
+        self.fx.env_ref()
     }
 }
 

@@ -130,6 +130,10 @@ impl<P: Protocol> Emit<P> for Buffer<'_, P> {
     fn env(&mut self) -> &mut Env {
         self.env
     }
+
+    fn env_ref(&self) -> &Env {
+        self.env
+    }
 }
 
 impl<P> SecondCopy<P> {

@@ -103,7 +103,7 @@ impl<M: Payload> Tcp<M> {
             })
     }
 
-    fn dispatch(&mut self, event: Event<Self>, mut fx: &mut dyn Emit<Self>) {
+    fn dispatch(&mut self, event: Event<Self>, fx: &mut dyn Emit<Self>) {
         let settings = self.settings;
         let now = fx.monotonic();
         let cx = &mut Context { settings, now, fx };

@@ -33,6 +33,10 @@ impl<P: Protocol> Emit<P> for EffectBuffer<'_, P> {
     fn env(&mut self) -> &mut Env {
         self.env
     }
+
+    fn env_ref(&self) -> &Env {
+        self.env
+    }
 }
 
 impl<Q: AtLeast<FairLoss>> Consumer<Q> {

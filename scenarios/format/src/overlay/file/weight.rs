@@ -83,7 +83,7 @@ impl WeightFormat {
                 }
             }
         };
-        Some(Weight::Delay(SimDuration::from_nanos(total.as_nanos() / u64::from(delays))))
+        Some(Weight::Delay(total / delays))
     }
 
     /// Parses the value of an attribute, which can be empty.

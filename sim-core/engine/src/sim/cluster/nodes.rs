@@ -8,7 +8,7 @@ use std::rc::Rc;
 use kernel::driver::{LinkState, PeerFilter, SendQueues, StatePart};
 use kernel::id::{NodeId, VersionId};
 use kernel::invariant::NodeLayer;
-use kernel::protocol::{Node, Protocol, StateSummary};
+use kernel::protocol::{NetworkStack, Protocol, StateSummary};
 use kernel::wire;
 
 use crate::sim::footprint::{SizeEstimator, accounted_size};
@@ -124,7 +124,7 @@ impl dyn Nodes + '_ {
 pub(in crate::sim) type ProgramFactory<'p, P> = Rc<dyn Fn(NodeId, VersionId) -> P + 'p>;
 
 /// The nodes of a run in which every node runs the program `P`.
-pub(in crate::sim) struct TypedNodes<'p, P: Node> {
+pub(in crate::sim) struct TypedNodes<'p, P: NetworkStack> {
     factory: ProgramFactory<'p, P>,
     pub(super) processes: Vec<Process<P>>,
     /// Copies of processes, saved by an exploration.
@@ -166,7 +166,7 @@ impl<P: Protocol> Process<P> {
     }
 }
 
-impl<'p, P: Node> TypedNodes<'p, P> {
+impl<'p, P: NetworkStack> TypedNodes<'p, P> {
     pub(super) fn new(factory: ProgramFactory<'p, P>) -> Self {
         TypedNodes { factory, processes: Vec::new(), saved: Vec::new(), link_state: |_| None }
     }
@@ -198,7 +198,7 @@ impl<'p, P: Node> TypedNodes<'p, P> {
     }
 }
 
-impl<P: Node> Nodes for TypedNodes<'_, P> {
+impl<P: NetworkStack> Nodes for TypedNodes<'_, P> {
     fn link_state(&self, node: NodeId) -> Option<&dyn LinkState> {
         (self.link_state)(self.program(node))
     }

@@ -7,7 +7,7 @@ use kernel::disk::Disk;
 use kernel::port::{Ind, Req};
 use kernel::port_spec::{Correlate, Correlation};
 use kernel::property::Observation;
-use kernel::protocol::Node;
+use kernel::protocol::NetworkStack;
 use kernel::wire;
 
 use super::ErasedObservation;
@@ -73,7 +73,7 @@ pub trait Values {
 }
 
 /// One slab for each kind of value of the program `P`, and the sources of requests.
-pub(in crate::sim) struct TypedValues<P: Node> {
+pub(in crate::sim) struct TypedValues<P: NetworkStack> {
     pub(super) messages: Slab<PayloadSlot, P::Wire>,
     pub(super) timers: Slab<TimerSlot, P::Timer>,
     pub(super) requests: Slab<RequestSlot, Req<P::Offers>>,
@@ -92,7 +92,7 @@ pub(in crate::sim) struct JobRequest<R> {
     pub nth_request: fn(&R, u64) -> R,
 }
 
-impl<P: Node> TypedValues<P> {
+impl<P: NetworkStack> TypedValues<P> {
     pub(super) fn new() -> Self {
         TypedValues {
             messages: Slab::new(),
@@ -118,7 +118,7 @@ impl<P: Node> TypedValues<P> {
     }
 }
 
-impl<P: Node> Values for TypedValues<P> {
+impl<P: NetworkStack> Values for TypedValues<P> {
     fn hash_message(&self, slot: PayloadSlot, mut hasher: &mut dyn Hasher) {
         Hash::hash(self.messages.get(slot), &mut hasher);
     }

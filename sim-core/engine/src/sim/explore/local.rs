@@ -492,7 +492,7 @@ impl<'e, 's> Locals<'e, 's> {
         context.env.monotonic = LocalTime::default().after(clock.since(state.booted_at));
         let choices = choices.iter().copied().map(ChoiceValue::Option);
         context.env.choices = ChoiceSource::enumerated(choices.collect());
-        context.env.host.reads = ReadCounts::default();
+        context.env.host.reads.set(ReadCounts::default());
         // The node's state is loaded again before its next use, so a panic cannot expose a broken
         // state.
         let result = catch_unwind(AssertUnwindSafe(|| engine.cluster.handle(node, event, context)));
@@ -503,9 +503,8 @@ impl<'e, 's> Locals<'e, 's> {
         });
         context.flush_link_sends();
         let effects = std::mem::take(&mut context.effects);
-        if !self.mode.has_clock
-            && context.env.host.reads.wall + context.env.host.reads.monotonic > 0
-        {
+        let reads = context.env.host.reads.get();
+        if !self.mode.has_clock && reads.wall + reads.monotonic > 0 {
             return Err(Abort::NeedsClock);
         }
         let ChoiceSource::Enumerated { points, .. } = &mut context.env.choices else {

@@ -61,7 +61,7 @@ impl Processes {
     /// fired.
     #[cold]
     pub(crate) fn take_fired_faults(&mut self, node: NodeId, env: &mut Env) -> FiredFaults {
-        let reads = env.host.reads;
+        let reads = env.host.reads.get();
         let adversary = std::mem::take(&mut env.host.adversary);
         (env.host.slowdown_permille, env.host.sync_latency, env.host.kills, env.host.version) =
             Default::default();

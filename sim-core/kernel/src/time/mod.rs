@@ -4,6 +4,9 @@
 //! * [`SimTime`] is an instant on the simulator's global clock, which nodes cannot read.
 //! * [`LocalTime`] is a reading of a node's wall clock or monotonic clock.
 //!
+//! They have the operators and the method names of `std::time`, and accept its `Duration`. Their
+//! arithmetic saturates, so the difference of two times is never negative.
+//!
 //! # Examples
 //!
 //! ```
@@ -12,10 +15,12 @@
 //! let timeout: SimDuration = "1.5s".parse().unwrap();
 //! assert_eq!(timeout, SimDuration::from_millis(1_500));
 //!
-//! let deadline = SimTime::ZERO.after(timeout);
-//! assert_eq!(deadline.since(SimTime::ZERO), timeout);
+//! let deadline = SimTime::ZERO + timeout * 2;
+//! assert_eq!((deadline - SimTime::ZERO) / 2, timeout);
 //! assert_eq!(SimDuration::from_nanos(1_823_958_535).rounded().to_string(), "1.82s");
 //! ```
+
+mod arithmetic;
 
 use core::fmt;
 use core::str::FromStr;
@@ -27,7 +32,9 @@ use serde::{Deserialize as DeserializeDerive, Serialize as SerializeDerive};
 /// A duration in nanoseconds, from 0 to about 584 years.
 ///
 /// Durations are parsed and formatted with a unit, as in `"250us"`, `"1.5ms"` and `"2min"`. The
-/// units are `ns`, `us`, `ms`, `s`, `min` and `h`.
+/// units are `ns`, `us`, `ms`, `s`, `min` and `h`. The arithmetic is that of `std::time::Duration`,
+/// but saturates.
+#[doc(alias = "Duration")]
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct SimDuration(u64);
 
@@ -393,7 +400,8 @@ impl Moment {
 }
 
 /// A reading of a node's clock, in nanoseconds. It can be negative, because a wall clock can be set
-/// back.
+/// back. The arithmetic is that of `std::time::Instant`, but saturates.
+#[doc(alias("Instant", "SystemTime", "Time", "Timestamp"))]
 #[derive(
     Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash, SerializeDerive, DeserializeDerive,
 )]
@@ -406,7 +414,16 @@ impl fmt::Debug for LocalTime {
     }
 }
 
+impl fmt::Display for LocalTime {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Debug::fmt(self, f)
+    }
+}
+
 impl LocalTime {
+    /// The reading of the monotonic clock at each start of a node.
+    pub const ZERO: LocalTime = LocalTime(0);
+
     /// Creates a clock reading from nanoseconds.
     #[must_use]
     pub const fn from_nanos(ns: i64) -> LocalTime {
