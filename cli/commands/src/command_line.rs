@@ -466,6 +466,9 @@ pub fn parse_and_run(registry: &Registry) -> ! {
         let written = write_missing_documents(out, &cli.command, result.as_ref().err());
         result.and_then(|exit| written.map(|()| exit)).unwrap_or_else(|error| out.report(error))
     });
+    if let Some(handler) = kernel::interrupt::ABORTED_HANDLER.get() {
+        out.eprintln(format_args!("note: {handler}"));
+    }
     registry.clean_up();
     exit(interrupt::exit().unwrap_or(code).code())
 }

@@ -619,8 +619,7 @@ fn a_write_by_a_relative_path_is_private_or_refused(seeds: u64) {
             changes[usize::try_from(seed).expect("a seed should be small") % changes.len()];
         let (project, place) = project_with_far_file(outer.path(), seed, change);
         for mode in ["Supervised", "RealTime"] {
-            // Only the supervisor keeps a node out of the directories of tools.
-            if mode == "RealTime" && (place == "target/f" || seed >= 6) {
+            if mode == "RealTime" && seed >= 6 {
                 continue;
             }
             let reversed = String::from_iter(place.chars().rev());

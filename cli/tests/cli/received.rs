@@ -546,6 +546,9 @@ fn a_bundle_includes_an_outside_file_only_with_consent() {
         expect_refusal("run", "secret.txt");
     }
     project.write("own/s.ron", PLAIN);
+    // A bundle has a rewritten recording, so the secret must be a real one.
+    project.expect("udp run own/s.ron", 1, "FAIL");
+    fs::copy(project.path("runs/latest/all-0.recording"), &secret).unwrap();
     project.expect("run own/s.ron", 1, "FAIL");
     for file in ["report.txt", "metrics.csv", "trace.bin", "n0.recording"] {
         fs::remove_dir_all(project.path("run")).unwrap();

@@ -52,6 +52,7 @@ fn seeds_that_could_be_one_number_are_refused() {
         let list = format!("check s.ron --chaos none --seeds [{thousands},{rest}]");
         project.expect(&list, 0, "2 runs");
     }
+    project.expect("check s.ron --seeds 1,2,05", 2, "`1205`");
     project.expect("check s.ron --seeds 1..=10,000", 2, "`1..=10000`");
     project.expect("check s.ron --chaos none --seeds 1,5,100", 0, "3 runs");
     project.expect("sweep s.ron -s nodes=10,100", 0, "");
@@ -110,6 +111,7 @@ fn an_ambiguous_table_is_refused() {
             "`Tokyo` and `tokyo` differ only in case",
         ),
         ("from,to,latency_ms (us)\n0,1,5\n", "two units"),
+        ("from,to,latency_US\n0,1,5\n", "could name a country"),
         ("from,to,rtt one way ms\n0,1,5\n", "both one-way and round-trip"),
     ] {
         graph.write("t.csv", table).expect("validate s.ron", 2, cause);
@@ -122,11 +124,10 @@ fn an_ambiguous_table_is_refused() {
         2,
         "contradicts `unit`",
     );
-    matrix.write("t.csv", "Regions in the US,a,b\na,0,1\nb,1,0\n").expect(
-        "validate s.ron",
-        0,
-        "units of 1ms",
-    );
+    for heading in ["Regions in the US", "Region(s)", "Latency sampled every 10 s", "RTT/2 (ms)"] {
+        matrix.write("t.csv", &format!("{heading},a,b\na,0,8\nb,8,0\n"));
+        matrix.expect("validate s.ron", 0, "delays up to 8ms");
+    }
 }
 
 #[test]
@@ -191,9 +192,9 @@ fn text_stays_text() {
         project.expect(&format!(r#"run s.ron --set protocol.note="{note}""#), 0, "");
         project.expect("export --to csv -o -", 0, &format!(",log,'{note},"));
     }
-    project.expect(r#"sweep s.ron -s protocol.note=["007","true","1e3","=a"]"#, 0, "007");
+    project.expect(r#"sweep s.ron -s protocol.note=["007","true","1.10","ann","=a"]"#, 0, "007");
     let table = fs::read_to_string(project.0.path().join("runs/latest/runs.csv")).unwrap();
-    assert!(table.contains(",007,") && table.contains(",'=a,"), "{table}");
+    assert!([",007,", ",1.10,", ",'=a,"].iter().all(|cell| table.contains(cell)), "{table}");
 }
 
 /// Returns the events of operations that follow each other. Each has a function, a value and a type.
@@ -213,7 +214,7 @@ fn two_values_of_a_history_are_equal_as_in_clojure() {
     let equal_spellings: [&[&str]; 7] = [
         &["#:a{:x 1}", "{:a/x 1}", "#:b {:a/x 1}"],
         &["#:b{:x 1}"],
-        &["{:x 1}", "#:a{:_/x 1}"],
+        &["{:x 1}", "#:a{:_/x 1}", "#ordered/map{:x 1}"],
         &["#:a{\"y\" 1}", "{\"y\" 1}"],
         &["#my.Left{:x 1}"],
         &[r#"#"\d+\"""#],

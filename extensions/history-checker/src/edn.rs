@@ -282,8 +282,9 @@ impl Reader<'_> {
                 self.parse_map(Some(namespace), depth)
             }
             Some(_) => self.error("expected a namespace and a map, as in `#:a{:x 1}`"),
-            // Records of different types differ. The type of an event itself does not matter.
-            None if is_map && depth > 0 => {
+            // Records of different types differ. The type of an event itself does not matter, and
+            // a tag such as `#ordered/map` names no record.
+            None if is_map && depth > 0 && !name.contains('/') => {
                 Ok(json!({ format!("#{name}"): self.parse_value(depth + 1)? }))
             }
             None if is_map => self.parse_map(None, depth),

@@ -1,9 +1,11 @@
 //! The connection to a host, which is one Python function from bytes to bytes (`_host.py`).
 
 use std::panic::resume_unwind;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use affinity::PinnedThread;
+use kernel::interrupt;
 use kernel::protocol_spec::{ForeignPanic, HostingError};
 
 /// A way to call a host.
@@ -55,6 +57,9 @@ impl Failure {
     pub(crate) fn raise(self) -> ! {
         let Failure { message, location, is_fatal } = self;
         if is_fatal {
+            if location.is_some() && interrupt::REQUESTED.load(Ordering::Relaxed) {
+                interrupt::ABORTED_HANDLER.get_or_init(|| message.clone());
+            }
             resume_unwind(Box::new(HostingError { message, location }))
         }
         resume_unwind(Box::new(ForeignPanic { message, location }))

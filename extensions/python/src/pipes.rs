@@ -64,7 +64,7 @@ const COUNTING: u32 = u32::MAX;
 /// The first bytes that `faulthandler` writes. No frame is as long as this header would state.
 const STACK_DUMP: u32 = u32::from_le_bytes(*b"Stac");
 
-/// What an interpreter sends.
+/// A message from an interpreter.
 enum Frame {
     Reply(Vec<u8>),
     Question(Vec<u8>),
@@ -91,6 +91,9 @@ struct Streams {
 impl Pipes {
     /// Starts `executable`, which then waits for the request to load a program.
     pub fn spawn(_: Permit, executable: &Path, directory: &Path) -> Result<Pipes, Failure> {
+        if !directory.is_dir() {
+            return Err(Failure::fatal(format!("there is no directory {}", directory.display())));
+        }
         let mut command = Command::new(executable);
         command
             .args(["-B", "-c", BOOTSTRAP])

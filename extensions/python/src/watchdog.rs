@@ -18,7 +18,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 const COUNTING_TIME: Duration = Duration::from_secs(10);
 /// The CPU time in which it must start to do so.
 const REACTION_TIME: Duration = Duration::from_millis(300);
-/// The number of polls for which a request may continue after the command has been told to stop.
+/// The number of polls for which a request may continue after a signal to stop.
 const STOPPING_POLLS: u32 = 25;
 /// The time without any use of the CPU after which an interpreter can count as blocked.
 const BLOCKED_TIME_MIN: Duration = Duration::from_secs(5);
@@ -51,7 +51,7 @@ struct Request {
     has_been_polled: bool,
     /// The number of polls since the process last used the CPU.
     idle_polls: u32,
-    /// The number of polls since the command was told to stop.
+    /// The number of polls since a signal to stop.
     stopping_polls: u32,
     /// Whether the interpreter has confirmed that it counts lines.
     is_counting: bool,

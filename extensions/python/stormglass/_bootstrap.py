@@ -64,10 +64,8 @@ def serve(requests: IO[bytes]) -> None:
         os._exit(1)
 
     def count_lines(number: int, frame: FrameType | None) -> None:
-        if not host.count_lines(frame):
+        if not host.count_lines(frame, lambda: send(b"", COUNTING)):
             report_stack(number, frame)
-        if host.counter is not None:
-            send(b"", COUNTING)
 
     def end_if_orphaned(*_: object) -> None:
         if os.getppid() != parent:

@@ -172,7 +172,7 @@ class Host:
         _step.current = None
         return step
 
-    def count_lines(self, frame: FrameType | None) -> bool:
+    def count_lines(self, frame: FrameType | None, confirm: Callable[[], None]) -> bool:
         """Starts to look for an endless loop in the running handler. Returns whether a count could decide the run."""
         step = _step.current
         if step is None:
@@ -182,7 +182,7 @@ class Host:
             return False
         if step.error is None:
             step.error = Fatal("", frame)
-        self.counter = _loops.LineCounter(step, frame)
+        self.counter = _loops.LineCounter(step, frame, confirm)
         return True
 
     def create(self, key: int, event: str, *details: Any) -> Any:

@@ -9,7 +9,7 @@ from __future__ import annotations
 import signal
 import sys
 import traceback
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from types import FrameType
 from typing import Any
 
@@ -17,6 +17,8 @@ from ._guards import is_user_file
 from ._step import Step
 
 LINES_MAX = 2_000_000
+# A handler that executes this many lines soon is not stuck in C.
+_CONFIRMING_LINES = 10_000
 # The last lines of the count show which loop is the endless one.
 _LOCATING_LINES = 500_000
 # The period, in seconds of CPU time, at which the exception is repeated if a handler catches it.
@@ -41,14 +43,20 @@ class EndlessLoop(BaseException):
 class LineCounter:
     """Counts the lines of one step, from its creation until `stop`."""
 
-    def __init__(self, step: Step, interrupted: FrameType | None = None) -> None:
-        """`interrupted` is the frame that has exceeded a limit. Without one, only a known loop ends the step."""
+    def __init__(
+        self, step: Step, interrupted: FrameType | None = None, confirm: Callable[[], None] = lambda: None
+    ) -> None:
+        """`interrupted` is the frame that has exceeded a limit. Without one, only a known loop ends the step.
+
+        `confirm` is called once the count has made progress.
+        """
         self.step = step
         self.accepts_new_loop = interrupted is not None
         # The lowest line that each of the user's long-lived frames has executed lately, outermost first.
         self.first_lines: dict[FrameType, int] = {}
         self.is_repeating = False
         remaining = LINES_MAX
+        confirming = LINES_MAX - _CONFIRMING_LINES
 
         def trace(frame: FrameType, event: str, _: object) -> Any:
             nonlocal remaining
@@ -56,6 +64,8 @@ class LineCounter:
                 remaining -= 1
                 if remaining <= _LOCATING_LINES:
                     self._locate(frame, remaining)
+                elif remaining == confirming:
+                    confirm()
             return trace
 
         for frame in _callers(interrupted):

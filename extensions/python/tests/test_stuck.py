@@ -21,14 +21,14 @@ class Stuck(Node):
         pathlib.Path("started").touch()
         {loop}
 """
-IN_C = ["0 in itertools.repeat(1)", "sum(itertools.count())", "max(itertools.cycle([1]))"]
+IN_C = ["0 in itertools.repeat(1)", "sum(itertools.count())", "max(itertools.cycle([1]))", "7 ** (self.id + 10**9)"]
 
 
-def start(project: Project, loop: str, timeout: str) -> subprocess.Popen[str]:
+def start(project: Project, loop: str, timeout: str, verb: str = "run") -> subprocess.Popen[str]:
     project.write("node.py", NODE.format(loop=loop))
     project.scenario("", protocol=f'node: "node.py", busy_timeout: "{timeout}"')
     # The limit on CPU time, unlike a timeout, does not depend on the load of the machine.
-    command = ["sh", "-c", 'ulimit -t 5; exec "$0" run s.ron', COMMAND]
+    command = ["sh", "-c", f'ulimit -t 5; exec "$0" {verb} s.ron', COMMAND]
     environment = {**os.environ, "STORMGLASS_PYTHON": sys.executable}
     return subprocess.Popen(command, env=environment, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
 
@@ -40,8 +40,9 @@ def test_a_loop_in_c_ends_at_the_timeout(project: Project, loop: str) -> None:
 
 
 @pytest.mark.parametrize("loop", [IN_C[0], "while True: pass", "__import__('os').read(__import__('os').pipe()[0], 1)"])
-def test_sigterm_ends_a_busy_handler(project: Project, loop: str) -> None:
-    process = start(project, loop, "1h")
+@pytest.mark.parametrize("verb", ["run", "check"])
+def test_sigterm_ends_a_busy_handler(project: Project, loop: str, verb: str) -> None:
+    process = start(project, loop, "1h", verb)
     while not (project.path / "started").exists():
         assert process.poll() is None
     process.terminate()

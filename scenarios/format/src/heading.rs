@@ -28,7 +28,7 @@ impl Direction {
     }
 }
 
-/// What a heading such as `rtt_ms` or `Latency (µs)` states.
+/// The unit and the direction in a heading such as `rtt_ms` or `Latency (µs)`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Heading {
     pub(crate) unit: Option<SimDuration>,
@@ -40,13 +40,20 @@ impl Heading {
     pub(crate) fn parse(text: &str) -> Result<Heading, String> {
         let words = split_words(text);
         let has_lowercase = text.contains(char::is_lowercase);
+        let has_word = |names: &[&str]| {
+            words.iter().any(|word| names.iter().any(|name| word.eq_ignore_ascii_case(name)))
+        };
+        let is_half = has_word(&["half", "halved"]) || text.replace(' ', "").contains("/2");
+        let names_a_time = has_word(&["latency", "delay", "time", "rtt", "ping", "trip", "weight"]);
         let mut heading = Heading::default();
         for (index, word) in words.iter().enumerate() {
             let name = word.to_lowercase();
             let next = words.get(index + 1).map(|next| next.to_lowercase());
             let direction = match (name.as_str(), next.as_deref()) {
-                ("rtt" | "rtts" | "ping" | "pings" | "roundtrip" | "round", _) => {
-                    Some(Direction::RoundTrip)
+                ("rtt" | "rtts" | "srtt" | "ping" | "pings" | "roundtrip" | "twoway", _)
+                | ("round", Some("trip" | "trips"))
+                | ("two", Some("way")) => {
+                    Some(if is_half { Direction::OneWay } else { Direction::RoundTrip })
                 }
                 ("oneway" | "owd", _) | ("one", Some("way")) => Some(Direction::OneWay),
                 _ => None,
@@ -54,9 +61,21 @@ impl Heading {
             let is_in_brackets = ["()", "[]"]
                 .iter()
                 .any(|pair| text.contains(&format!("{}{word}{}", &pair[..1], &pair[1..])));
+            // A quantity such as `every 10 s` describes something else.
+            let follows_number = index > 0 && words[index - 1].parse::<u64>().is_ok();
             let is_unit = match name.as_str() {
+                _ if follows_number && !is_in_brackets => false,
                 // These are also a country, the end of a plural or a rate, and an ordinal.
-                "us" if *word == "US" && has_lowercase && !text.contains("_US") => false,
+                "us" if *word == "US" && has_lowercase && text.ends_with("_US") => {
+                    let text = sanitize_input(text);
+                    return Err(format!(
+                        "`{text}` could name a country; write `us` for microseconds"
+                    ));
+                }
+                "us" if *word == "US" && has_lowercase => false,
+                "s" if index > 0 && text.contains(&format!("{}({word})", words[index - 1])) => {
+                    names_a_time
+                }
                 "us" | "s" | "second" => {
                     is_in_brackets
                         || next.is_none()

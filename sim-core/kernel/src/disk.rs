@@ -80,8 +80,8 @@ impl Disk for () {
 
 /// Stable storage for one value, which each write replaces.
 ///
-/// With `type Disk = Persisted<u64>`, a node calls `fx.persist(7)`, and reads `boot.disk.0` after a
-/// restart. Several fields fit in a struct with `#[payload]` and `#[derive(Default)]`.
+/// With `type Disk = Persisted<u64>`, a node calls `persist(7)`, and starts with `Persisted(7)` after a
+/// crash. Several fields fit in a struct with `#[payload]` and `#[derive(Default)]`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Persisted<T>(pub T);
 

@@ -10,8 +10,9 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 /// An `f64` that implements `Eq`, `Ord` and `Hash`, so that a state or a payload can have it.
 ///
-/// Both zeros are equal. All NaNs are equal too, and greater than every number. Arithmetic and
-/// `sqrt` give the same result on every platform, but functions such as `ln` and `powf` do not.
+/// Two `Float`s compare as in [`f64::total_cmp`], but all NaNs are equal, and no operator yields -0.
+/// A comparison with an `f64` is that of two `f64`s. Arithmetic and `sqrt` give the same result on
+/// every platform, but functions such as `ln` and `powf` do not.
 ///
 /// ```
 /// use stormglass::prelude::*;
@@ -27,7 +28,30 @@ pub struct Float(pub f64);
 impl Float {
     /// Returns the one representation of all equal values. The bits of a NaN depend on the processor.
     fn canonical(self) -> f64 {
-        if self.0.is_nan() { f64::from_bits(0x7ff8 << 48) } else { self.0 + 0.0 }
+        if self.0.is_nan() { f64::from_bits(0x7ff8 << 48) } else { self.0 }
+    }
+
+    /// Wraps the result of an operator. Adding zero turns -0 into 0.
+    fn result(value: f64) -> Float {
+        Float(value + 0.0)
+    }
+
+    /// Returns the larger number. The other one can be an `f64`.
+    #[must_use]
+    pub fn max(self, other: impl Into<f64>) -> Float {
+        Ord::max(self, Float(other.into()))
+    }
+
+    /// Returns the smaller number. The other one can be an `f64`.
+    #[must_use]
+    pub fn min(self, other: impl Into<f64>) -> Float {
+        Ord::min(self, Float(other.into()))
+    }
+
+    /// Returns the nearest number between two bounds, which can be `f64`s.
+    #[must_use]
+    pub fn clamp(self, min: impl Into<f64>, max: impl Into<f64>) -> Float {
+        self.max(min).min(max)
     }
 }
 
@@ -45,7 +69,7 @@ impl PartialOrd for Float {
 
 impl PartialOrd<f64> for Float {
     fn partial_cmp(&self, other: &f64) -> Option<Ordering> {
-        Some(self.cmp(&Float(*other)))
+        self.0.partial_cmp(other)
     }
 }
 
@@ -57,7 +81,7 @@ impl PartialEq for Float {
 
 impl PartialEq<f64> for Float {
     fn eq(&self, other: &f64) -> bool {
-        *self == Float(*other)
+        self.0 == *other
     }
 }
 
@@ -123,7 +147,7 @@ impl Neg for Float {
     type Output = Float;
 
     fn neg(self) -> Float {
-        Float(-self.0)
+        Float::result(-self.0)
     }
 }
 
@@ -133,15 +157,14 @@ impl<T: Into<f64>> Sum<T> for Float {
     }
 }
 
-/// Implements an operator for every operand that converts to `f64`. An `f64` on the left is not
-/// supported, because a second implementation for `f64` would break type inference in other code.
+/// Implements an operator for every operand that converts to `f64`.
 macro_rules! operator {
     ($Operator:ident $apply:ident $Assign:ident $assign:ident) => {
         impl<T: Into<f64>> $Operator<T> for Float {
             type Output = Float;
 
             fn $apply(self, other: T) -> Float {
-                Float(self.0.$apply(other.into()))
+                Float::result(self.0.$apply(other.into()))
             }
         }
 
@@ -153,9 +176,17 @@ macro_rules! operator {
             }
         }
 
+        impl $Operator<Float> for f64 {
+            type Output = Float;
+
+            fn $apply(self, other: Float) -> Float {
+                Float(self).$apply(other)
+            }
+        }
+
         impl<T: Into<f64>> $Assign<T> for Float {
             fn $assign(&mut self, other: T) {
-                self.0.$assign(other.into());
+                *self = (*self).$apply(other);
             }
         }
     };
@@ -177,8 +208,10 @@ mod tests {
     proptest! {
         #[test]
         fn equal_values_have_equal_encodings(left in prop::num::f64::ANY, right in prop::num::f64::ANY) {
-            let is_equal = left == right || left.is_nan() && right.is_nan();
-            let order = left.partial_cmp(&right);
+            let is_equal = left.to_bits() == right.to_bits() || left.is_nan() && right.is_nan();
+            let order = left.partial_cmp(&right).filter(|order| order.is_ne());
+            prop_assert_eq!(Float(left).partial_cmp(&right), left.partial_cmp(&right));
+            prop_assert_ne!(Float(left) * right, Float(-0.0));
             let [left, right] = [Float(left), Float(right)];
             prop_assert_eq!(left == right, is_equal);
             prop_assert!(order.is_none_or(|order| order == left.cmp(&right)));

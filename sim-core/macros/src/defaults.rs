@@ -15,7 +15,7 @@ pub(crate) fn expand(item: TokenStream) -> TokenStream {
         let error = Error::new(Span::call_site(), message).into_compile_error();
         return quote!(#error #item);
     };
-    let items = Items(Vec::from_iter(body.stream()));
+    let items = Items(flatten(body.stream()));
     // The additions come first, so that an unfinished last item cannot swallow them.
     let mut all = items.omitted_types();
     all.extend(items.omitted_methods());
@@ -108,6 +108,15 @@ impl Items {
         let is_unit = value.delimiter() == Delimiter::Parenthesis && value.stream().is_empty();
         is_unit.then(|| Error::new(value.span(), message))
     }
+}
+
+/// Removes the invisible groups in which a declarative macro passes items.
+fn flatten(tokens: TokenStream) -> Vec<TokenTree> {
+    let parts = tokens.into_iter().flat_map(|token| match token {
+        TokenTree::Group(group) if group.delimiter() == Delimiter::None => flatten(group.stream()),
+        token => vec![token],
+    });
+    parts.collect()
 }
 
 fn is_word(token: &TokenTree, word: &str) -> bool {

@@ -77,7 +77,7 @@ pub fn payload(args: TokenStream, item: TokenStream) -> TokenStream {
 /// | `name = "retry_every"` | The keyword, if it differs from the field's name. |
 /// | `default = "500ms"` | The default, written as in a scenario. For a scalar, `{ expression }` computes it. |
 /// | `range = 1..=20` | The range of a number. |
-/// | `positive` | The duration must not be zero. |
+/// | `positive` | The duration or the integer must not be zero. |
 /// | `size` | The `u64` is a size with a unit, such as `"2KiB"`. |
 /// | `options = [A, B]` | The accepted variants of an enum, if not all. |
 /// | `vary = [1, 2]` | The values that `check --vary-settings` may choose. |

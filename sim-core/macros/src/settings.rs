@@ -191,7 +191,7 @@ fn read_parameter(
     } else if let Some(read) = options.get("fields") {
         quote!(__metadata::Kind::Struct(&|reader| __metadata::Value::new(#read)))
     } else if options.get("positive").is_some() {
-        quote!(__metadata::Kind::PositiveDuration)
+        quote!(<#ty as __metadata::Positive>::POSITIVE)
     } else if options.get("size").is_some() {
         quote!(__metadata::Kind::Size)
     } else {

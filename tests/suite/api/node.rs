@@ -140,7 +140,7 @@ struct Claims {
     #[setting(default = true)]
     restarts: bool,
     /// The number of tickets of a node.
-    #[setting(default = 2)]
+    #[setting(default = 2, positive)]
     tickets: u32,
 }
 

@@ -116,4 +116,17 @@ fn a_bundle_has_no_path_of_the_machine() {
             }
         }
     }
+    project.write("s.ron", r#"(name: "s", nodes: 1, protocol: Python("node.py"))"#);
+    for (code, statement) in [(5, "open(__file__ + 'x')"), (0, "__import__('warnings').warn('w')")]
+    {
+        let node = "from stormglass import Node\nclass N(Node):\n    def start(self):\n";
+        project.write("node.py", &format!("{node}        {statement}\n"));
+        project.run(code, "run s.ron");
+        project.run(0, "export latest --to bundle --allow-programs -o b.zip --force");
+        project.run(0, "trace b.zip --runs-dir unpacked");
+        for (name, contents) in files_below(&project.0.join("unpacked")) {
+            let has_path = String::from_utf8_lossy(&contents).contains("private-name");
+            assert!(!has_path, "{statement}: {}", name.display());
+        }
+    }
 }

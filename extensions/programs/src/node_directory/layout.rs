@@ -26,7 +26,7 @@ const COPIED_BYTES_MAX: u64 = 32 << 20;
 /// The size above which an executable is linked. Smaller ones are mostly scripts, which can write
 /// next to themselves.
 const COPIED_EXECUTABLE_BYTES_MAX: u64 = 1 << 20;
-/// Directories that tools manage, and in which no node keeps its state.
+/// Directories that tools manage, and that can be too large to copy.
 const LINKED_DIRECTORIES: [&str; 7] =
     [".git", ".venv", "__pycache__", "node_modules", "runs", "target", "venv"];
 
@@ -155,7 +155,7 @@ impl<'a> Lister<'a> {
                     self.free_bytes -= file.len();
                     Some(Entry::Copy)
                 }
-                Ok(file) if file.is_dir() && is_managed(&path) => Some(Entry::Link),
+                Ok(file) if file.is_dir() && self.is_linked(&path) => Some(Entry::Link),
                 Ok(file) if file.is_dir() => match children(self.root, &path) {
                     Ok(nested) if nested.len() <= self.free_entries => {
                         self.free_entries -= nested.len();
@@ -169,9 +169,20 @@ impl<'a> Lister<'a> {
                 }
                 _ => None,
             };
-            if let Some(entry) = entry.or(self.is_guarded.then_some(Entry::Link)) {
+            let has_fallback = self.is_guarded || is_managed(&path);
+            if let Some(entry) = entry.or(has_fallback.then_some(Entry::Link)) {
                 self.entries.entry(path).or_insert(entry);
             }
+        }
+    }
+
+    /// Returns whether a directory belongs to a tool. Without a guard, the top of a tool's directory
+    /// is copied, because a node could have chosen the same name for its own files.
+    fn is_linked(&self, directory: &Path) -> bool {
+        if self.is_guarded {
+            is_managed(directory)
+        } else {
+            directory.parent().is_some_and(is_managed)
         }
     }
 }

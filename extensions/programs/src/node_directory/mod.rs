@@ -2,7 +2,7 @@
 //!
 //! It is a temporary copy of the program's directory. If the supervisor [guards](guard) the program's
 //! writes, the rest of the file system is symbolic links, so every relative path leads to the same
-//! contents. Otherwise a write would pass through a link, so each node gets copies of what is near.
+//! contents. Otherwise a write would pass through a link, so each node gets copies of nearby files.
 
 #![expect(clippy::disallowed_methods, reason = "writes only below a new temporary directory")]
 
@@ -20,7 +20,7 @@ use tempfile::TempDir;
 
 use layout::Layout;
 
-/// What a program needs of its directory.
+/// The requirements of a program on its directory.
 #[derive(Clone, Debug)]
 pub struct Needs<'a> {
     /// The program's directory.

@@ -91,10 +91,11 @@ pub(crate) fn parse_regions(f: &mut Fields<'_>) -> Option<Regions> {
         return None;
     }
     f.cx.file_summaries.borrow_mut().push(format!(
-        "network.regions: {}; {}; plain numbers in units of {}",
+        "network.regions: {}; {}; plain numbers in units of {}; delays up to {}",
         pluralize(names.len() as u64, "region"),
         format.direction.describe(),
-        format.unit
+        format.unit,
+        delays.iter().flatten().max().copied().unwrap_or_default().rounded()
     ));
     let delays = delays.into_iter().map(Option::unwrap_or_default).collect();
     let has_placement = placement.is_some();

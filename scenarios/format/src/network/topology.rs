@@ -151,8 +151,8 @@ pub(crate) fn build_overlay(
                 if edge_delays.is_empty() && !file.weights.is_empty() {
                     let title = "the edge weights are ignored";
                     let diagnostic = Diagnostic::warning(Code::W203, span, title);
-                    let help = "if the weights are distances, specify the latency per unit: \
-                        `File(\"graph.txt\", \"5us\")`";
+                    let help = "specify the latency per unit, as in `File(\"graph.txt\", \"5us\")`, or \
+                        name the column like `latency_ms`";
                     f.report(diagnostic.label("the weights have no unit").help(help, Vec::new()));
                 }
                 file.overlay

@@ -49,7 +49,7 @@ pub struct ReadResult {
     pub variants: Vec<Variant>,
     /// Errors and warnings, sorted by source location.
     pub diagnostics: Vec<Diagnostic>,
-    /// What was read from each graph or matrix, in words.
+    /// A summary of each graph or matrix.
     pub file_summaries: Vec<String>,
     /// The files of code that the protocol could not load without a permit. If there are any, there
     /// is no scenario.

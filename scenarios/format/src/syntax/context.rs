@@ -49,7 +49,7 @@ pub(crate) struct Context<'s> {
     pub(crate) free_settings: RefCell<Vec<FreeSetting>>,
     /// The files of code that the protocol would load if it had a permit.
     pub(crate) unloaded_files: RefCell<Vec<PathBuf>>,
-    /// What was read from each graph or matrix, in words.
+    /// A summary of each graph or matrix.
     pub(crate) file_summaries: RefCell<Vec<String>>,
     /// See [`Overrides::is_sweep_point`](crate::Overrides::is_sweep_point).
     pub(crate) is_sweep_point: Cell<bool>,
@@ -131,6 +131,12 @@ impl<'s> Context<'s> {
     /// Returns the path of the scenario file.
     pub(crate) fn path(&self) -> &'s str {
         self.sources.name(self.file)
+    }
+
+    /// Returns whether a value is all that follows the `=` of an override.
+    pub(crate) fn is_whole_argument(&self, raw: RawRon<'_>) -> bool {
+        let assigned = self.sources.text(raw.span.source).split_once('=');
+        raw.span.source != self.file && assigned.is_some_and(|(_, value)| value.trim() == raw.text)
     }
 
     /// Returns the origin of the scenario file.

@@ -33,7 +33,7 @@ impl Value {
         match (text, text.parse::<f64>(), Amount::parse(text)) {
             ("true", ..) => Value::Bool(true),
             ("false", ..) => Value::Bool(false),
-            (_, Ok(number), _) => Value::Number(number),
+            (_, Ok(number), _) if format_number(number) == text => Value::Number(number),
             (_, _, Some(amount)) => Value::Amount(amount),
             _ => Value::Text(text.to_owned()),
         }

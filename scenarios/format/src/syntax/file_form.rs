@@ -39,7 +39,9 @@ pub(crate) fn file() -> Leaf<LoadedFile> {
 pub(crate) fn directory(base: &Path) -> Leaf<FileReference> {
     // A built-in scenario has no directory outside a checkout.
     let is_built_in = base.starts_with("scenarios/library") && !base.is_dir();
-    let base = Path::new(".").join(if is_built_in { Path::new("") } else { base });
+    // A bundle has no program, so its recipient supplies one in the working directory.
+    let is_detached = is_built_in || base.join(BUNDLE_MANIFEST).exists();
+    let base = Path::new(".").join(if is_detached { Path::new("") } else { base });
     let reference = move |source_path: String| FileReference {
         location: FileLocation::Directory(base.join(&source_path)),
         source_path,

@@ -28,7 +28,7 @@ pub(crate) const RATE_UNITS: [(&str, u64); 11] = [
     ("B/s", 8),
 ];
 
-/// Returns the bits per second of a unit, in any spelling that tells bits from bytes.
+/// Returns the bits per second of a unit, in any spelling that distinguishes bits from bytes.
 pub(super) fn bits_per_unit(unit: &str) -> Option<u64> {
     let unit = match unit {
         "bps" | "b/s" => "bit/s",

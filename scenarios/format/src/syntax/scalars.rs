@@ -351,8 +351,16 @@ impl<'r> FieldContext<'_, 'r> {
 
     /// Parses a string without evaluating it.
     pub(crate) fn read_string(self, raw: RawRon<'r>) -> Option<String> {
+        let is_argument = self.parent.cx.is_whole_argument(raw);
         match raw.parse_shallow() {
             ShallowValue::Text(text) => return Some(text),
+            // A shell removes the quotes of an argument.
+            ShallowValue::Number | ShallowValue::Bool(_) if is_argument => {
+                return Some(raw.text.to_owned());
+            }
+            ShallowValue::Tuple(word, _) if is_argument && word == raw.text => {
+                return Some(word.to_owned());
+            }
             ShallowValue::Tuple(word, items) if items.is_empty() && !word.is_empty() => {
                 self.report_unquoted_name(raw, word, "a string", "add quotes");
             }

@@ -20,7 +20,7 @@ pub fn check_seed_separators(text: &str) -> Result<(), String> {
 pub(crate) fn check_list_separators(text: &str) -> Result<(), String> {
     let is_split = |[before, after]: &[&str; 2]| {
         let number = before.rsplit([' ', '[', '=']).next().unwrap_or(before);
-        is_digits(number) && has_leading_zero(after)
+        is_digits(number) && has_leading_zero(after.trim_start())
     };
     let items: Vec<&str> = text.split(',').collect();
     if !text.contains(['"', '\'']) && items.array_windows().any(is_split) {
@@ -38,13 +38,16 @@ fn both_spellings(text: &str) -> String {
         item
     });
     let list = Vec::from_iter(items).join(", ");
-    // Only a comma before three digits can separate thousands.
-    let mut groups = inner.split(',');
+    let mut groups = inner.split(',').map(str::trim);
     let mut joined = groups.next().unwrap_or_default().to_owned();
     for group in groups {
+        // Only a comma before three digits can separate thousands.
         let digits = group.bytes().take_while(u8::is_ascii_digit).count();
-        joined += if digits == 3 || has_leading_zero(group) { "" } else { "," };
+        joined += if digits == 3 { "" } else { "," };
         joined += group;
+    }
+    if joined.split(',').any(has_leading_zero) {
+        joined.retain(|character| character != ',');
     }
     format!(
         "a comma separates values, so write `{joined}` for one number, or `[{list}]` for a list"

@@ -12,7 +12,10 @@ use crate::{AssertionStatus, Run, Verdict};
 
 pub(super) fn end_notes(scenario: &Scenario, run: &Run) -> Vec<Note> {
     let has_default_end = scenario.has_default_end();
-    let is_cut_off = !has_default_end && run.metrics.virtual_time_ns >= scenario.stop.at.as_nanos();
+    // The time of a run with a final phase is that of its last event.
+    let has_reached_stop = run.metrics.virtual_time_ns >= scenario.stop.at.as_nanos()
+        || scenario.has_final_phase() && run.stop_reason == StopReason::Time;
+    let is_cut_off = !has_default_end && has_reached_stop;
     let mut notes = Vec::new();
     // An interleaving issues requests regardless of their times, and has steps for its faults.
     if scenario.interleaving.is_none() {

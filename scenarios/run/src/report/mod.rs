@@ -425,8 +425,10 @@ const fn stop_reason_keyword(reason: StopReason) -> &'static str {
 /// Converts a parameter to JSON, as a number if it is numeric.
 #[must_use]
 pub fn parameter_to_json(text: &str) -> Value {
-    serde_json::from_str::<serde_json::Number>(text).map_or_else(
-        |_| match text {
+    // A text such as `1.10` is not the displayed form of a number.
+    let is_number = matches!(format::Value::parse(text), format::Value::Number(_));
+    serde_json::from_str::<serde_json::Number>(text).ok().filter(|_| is_number).map_or_else(
+        || match text {
             "true" => Value::Bool(true),
             "false" => Value::Bool(false),
             text => Value::String(text.trim_matches('"').to_owned()),

@@ -5,7 +5,7 @@ use core::fmt::Debug;
 use core::ops::Range;
 
 use super::layer::{Configuration, Layer};
-use super::{Node, Recipients};
+use super::{Measured, Node, Recipients};
 use crate::disk::{Boot, Disk};
 use crate::either::Either;
 use crate::id::{MsgId, MsgIdGenerator, NodeId};
@@ -15,7 +15,7 @@ use crate::protocol::{Effects, Emit};
 use crate::random::{Probability, Sampler};
 use crate::time::{LocalTime, SimDuration};
 
-/// The effects that a handler of `N` can emit, and what it can know about its environment.
+/// The effects and the environment of a handler of `N`.
 ///
 /// Every method takes `&self`, so calls nest, as in `cx.send(next, Election(cx.me()))`. The effects
 /// happen in the order of the calls.
@@ -124,7 +124,7 @@ impl<'a, N: Node> Context<'a, N> {
         Boot { disk: (), incarnation: self.ids.borrow().incarnation() }.is_recovery()
     }
 
-    /// Returns an ID that no node has had before, even before a restart.
+    /// Returns an ID that no node of this protocol has had before, even before a restart.
     #[doc(alias("next_id", "new_id"))]
     pub fn unique_id(&self) -> MsgId {
         self.ids.borrow_mut().next(self.me())
@@ -132,7 +132,7 @@ impl<'a, N: Node> Context<'a, N> {
 
     /// Sends a message to a [`NodeId`], a [`Group`], the nodes of a role, or a list of nodes.
     ///
-    /// A message to this node itself arrives at once, in a step of its own.
+    /// A message to this node itself arrives without delay, in a separate step.
     ///
     /// # Panics
     /// Panics if the protocol has no such role.
@@ -161,7 +161,7 @@ impl<'a, N: Node> Context<'a, N> {
     /// Completes a request of an [`Interface`](crate::interface::Interface): the oldest outstanding
     /// one at this node that equals `request`.
     ///
-    /// Two equal requests that overlap can therefore swap their outputs. To tell them apart, give
+    /// Two equal requests that overlap can therefore swap their outputs. To distinguish them, give
     /// them different arguments.
     #[doc(alias = "reply")]
     pub fn respond<R, O>(&self, request: R, output: O)
@@ -260,12 +260,13 @@ impl<'a, N: Node> Context<'a, N> {
         self.fx().gauge(name, value);
     }
 
-    /// Records one value of a [metric](crate::property::Metric::samples) in `INFO`.
+    /// Records one value of a [metric](crate::property::Metric::samples) in `INFO`. For
+    /// [`Metric::durations`](crate::property::Metric::durations), pass a duration.
     ///
     /// # Panics
     /// Panics if `value` is NaN, or if its magnitude exceeds 1e18.
-    pub fn sample(&self, name: &'static str, value: impl Into<f64>) {
-        let value = value.into();
+    pub fn sample(&self, name: &'static str, value: impl Measured) {
+        let value = value.value();
         self.fx().sample(name, value);
     }
 }

@@ -93,8 +93,9 @@ impl<'a, N: Node> Cluster<'a, N> {
     }
 
     /// Returns the state of a node, or `None` if it is down or has not started.
+    #[track_caller]
     pub fn state(&self, node: NodeId) -> Option<&'a N> {
-        self.views[node.index()].state()?.state.as_ref()
+        self.view(node).state()?.state.as_ref()
     }
 
     /// Returns the disks of all nodes, even of those that are down.
@@ -103,8 +104,15 @@ impl<'a, N: Node> Cluster<'a, N> {
     }
 
     /// Returns the disk of a node, even if it is down.
+    #[track_caller]
     pub fn disk(&self, node: NodeId) -> &'a N::Disk {
-        self.views[node.index()].disk()
+        self.view(node).disk()
+    }
+
+    #[track_caller]
+    fn view(&self, node: NodeId) -> &'a NodeView<'a, Layer<N>> {
+        assert!(node.0 < self.nodes(), "there is no {node} among {} nodes", self.nodes());
+        &self.views[node.index()]
     }
 
     /// Returns the number of nodes.

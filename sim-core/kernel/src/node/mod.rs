@@ -8,6 +8,7 @@ mod context;
 mod harness;
 mod invariants;
 mod layer;
+mod measured;
 #[doc(hidden)] // For `#[defaults]`.
 pub mod omitted;
 mod recipients;
@@ -29,6 +30,7 @@ pub use context::Context;
 pub use harness::harness;
 pub use invariants::{Cluster, Invariants, Outcome};
 pub use layer::Layer;
+pub use measured::Measured;
 pub use recipients::Recipients;
 pub use roles::Role;
 pub use spec::Spec;
@@ -121,13 +123,19 @@ pub trait Node: State + HasSpec {
     fn on_message(&mut self, from: NodeId, message: Self::Message, cx: &Context<Self>);
 
     /// Handles a request of the workload. It is required if the port has requests.
-    fn on_request(&mut self, _request: Req<Self::Port>, _cx: &Context<Self>) {}
+    fn on_request(&mut self, _request: Req<Self::Port>, _cx: &Context<Self>) {
+        panic!("{} needs `fn on_request`", Self::INFO.name);
+    }
 
     /// Handles a timer that has fired. It is required if there are timers.
-    fn on_timer(&mut self, _timer: Self::Timer, _cx: &Context<Self>) {}
+    fn on_timer(&mut self, _timer: Self::Timer, _cx: &Context<Self>) {
+        panic!("{} needs `fn on_timer`", Self::INFO.name);
+    }
 
     /// Handles an indication of the layers below. It is required if they have indications.
-    fn on_indication(&mut self, _indication: Ind<Self::Uses>, _cx: &Context<Self>) {}
+    fn on_indication(&mut self, _indication: Ind<Self::Uses>, _cx: &Context<Self>) {
+        panic!("{} needs `fn on_indication`", Self::INFO.name);
+    }
 
     /// Handles a graceful departure, which the fault `Leave` causes.
     fn on_leave(&mut self, _cx: &Context<Self>) {}

@@ -79,7 +79,8 @@ pub(super) fn resolve(declared: &[Role], reader: &dyn Reader) -> Roles {
     if let Err(title) = check(declared, nodes) {
         reader.error(ErrorKind::OutOfRange, "", title, "its roles do not fit `nodes`");
     }
-    let requester = declared.iter().find(|role| role.takes_requests);
+    let requesters = assign(declared, nodes).filter(|(role, _)| role.takes_requests);
+    let requester = requesters.min_by_key(|(_, members)| members.is_empty()).map(|(role, _)| role);
     let mut roles = requester.map_or_else(Roles::default, |role| Roles::new(role.name));
     for (role, members) in assign(declared, nodes) {
         if requester.is_some() && !role.takes_requests {

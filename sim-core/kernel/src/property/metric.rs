@@ -68,21 +68,22 @@ impl Metric {
         Metric::number(name, description).with_unit(MetricUnit::PerSecond)
     }
 
-    /// Defines a metric with many duration samples per run, such as a latency.
+    /// Defines a metric with many duration samples per run, such as a latency. As numbers, they are
+    /// nanoseconds.
     #[must_use]
     pub const fn durations(name: &'static str, description: &'static str) -> Metric {
         Metric::new(name, MetricKind::Durations, description).with_unit(MetricUnit::Time)
     }
 
     /// Defines a gauge, which a protocol sets with
-    /// [`Effects::gauge`](crate::protocol::Effects::gauge).
+    /// [`gauge`](crate::node::Context::gauge).
     #[must_use]
     pub const fn gauge(name: &'static str, description: &'static str) -> Metric {
         Metric::new(name, MetricKind::Gauge, description)
     }
 
     /// Defines a distribution of numbers, which a protocol records with
-    /// [`Effects::sample`](crate::protocol::Effects::sample).
+    /// [`sample`](crate::node::Context::sample).
     #[must_use]
     pub const fn samples(name: &'static str, description: &'static str) -> Metric {
         Metric::new(name, MetricKind::Samples, description)

@@ -12,7 +12,7 @@ use crate::property::{
 };
 use crate::property::{PropertyInfo, PropertyKind, RunEnd, Source, Violation, always, leads_to};
 
-/// The list to which [`ProtocolSpec::properties`] adds the properties of a protocol.
+/// The list to which `Node::properties` or [`ProtocolSpec::properties`] adds the properties of a protocol.
 ///
 /// [`ProtocolSpec::properties`]: crate::protocol_spec::ProtocolSpec::properties
 pub struct Properties<P: Port>(Vec<PropertySpec<P>>);

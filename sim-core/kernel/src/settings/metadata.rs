@@ -262,6 +262,33 @@ macro_rules! ranged {
 
 ranged!(u8: Integer, u16: Integer, u32: Integer, u64: Integer, i32: SignedInteger, f64: Number; Option, Vec);
 
+/// A type that can have `#[setting(positive)]`.
+#[diagnostic::on_unimplemented(
+    message = "`{Self}` cannot be `positive`",
+    note = "that is for durations and unsigned integers; use `range = 0.1..=10.0` for other numbers"
+)]
+pub trait Positive {
+    /// The kind of its values above zero.
+    const POSITIVE: Kind<'static>;
+}
+
+macro_rules! positive {
+    ($($type:ty),+; $($wrapper:ident),+) => {
+        $(impl Positive for $type {
+            const POSITIVE: Kind<'static> = Kind::Integer(1..=<$type>::MAX as u64);
+        })+
+        $(impl<T: Positive> Positive for $wrapper<T> {
+            const POSITIVE: Kind<'static> = T::POSITIVE;
+        })+
+    };
+}
+
+positive!(u8, u16, u32, u64; Option, Vec, Named);
+
+impl Positive for SimDuration {
+    const POSITIVE: Kind<'static> = Kind::PositiveDuration;
+}
+
 impl Ranged for Float {
     type Bound = f64;
 

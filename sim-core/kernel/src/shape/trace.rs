@@ -40,7 +40,7 @@ struct Progress {
     enclosing: RefCell<Vec<Option<&'static str>>>,
 }
 
-/// What is known of one place in a type.
+/// The known shape of one part of a type.
 #[derive(Default)]
 struct Part {
     kind: Kind,

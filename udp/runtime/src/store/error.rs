@@ -57,7 +57,7 @@ pub enum StoreError {
     /// The meaning of the file's contents depends on a setting that has changed.
     #[error(
         "{}: this storage was written with {found}, and would be misread with {expected}. \
-         Restore the setting",
+         Restore the setting, or start a new cluster",
         text::path(.path)
     )]
     SettingChanged {

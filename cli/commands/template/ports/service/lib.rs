@@ -16,7 +16,7 @@ pub fn registry() -> Registry {
 pub enum Request {
     /// Append a line to the journal.
     Append {
-        /// The line. Give concurrent requests different lines, to tell their responses apart.
+        /// The line. Give concurrent requests different lines, to distinguish their responses.
         line: Text,
     },
 }

@@ -7,6 +7,7 @@
 //! directory.
 
 mod archive;
+mod local_paths;
 
 use std::collections::BTreeMap;
 use std::path::{Component, Path, PathBuf};
@@ -18,12 +19,14 @@ use serde::Serialize;
 use crate::storage::files::{INPUTS, REPORT, RESOLVED, RESULT, error_with_path};
 use crate::storage::{OutputPath, StoredReport, Unfinished};
 use archive::Entry;
+use local_paths::LocalPaths;
 
 /// Name of the directory into which bundles are extracted. It is inside the directory that holds
 /// all runs.
 const BUNDLES_DIRECTORY: &str = "bundles";
+const TRACE_FILE: &str = "trace.bin";
 /// Optional files of a run directory that are included if present.
-const OPTIONAL_FILES: [&str; 2] = ["trace.bin", "metrics.csv"];
+const OPTIONAL_FILES: [&str; 2] = [TRACE_FILE, "metrics.csv"];
 /// Maximum number of components in an entry's path. Without a limit, a small archive could fill the
 /// disk, because every two bytes of a path can create a directory.
 const PATH_DEPTH_MAX: usize = 8;
@@ -93,10 +96,12 @@ pub fn pack(
     read_recording: impl Fn(&Path, &str) -> io::Result<Vec<u8>>,
 ) -> io::Result<PackedBundle> {
     let (text, files) = scenario.resolved_with_files(sources)?;
-    let text = without_program_directories(text, scenario);
+    let paths = LocalPaths::of(scenario);
+    let text = paths.remove_from_scenario(text);
     let mut stored = StoredReport::read(directory)?;
-    let report = without_program_directories(serde_json::to_string(&stored.report)?, scenario);
-    stored.report = serde_json::from_str(&report)?;
+    let mut report = serde_json::to_value(&stored.report)?;
+    paths.remove_from_json(&mut report);
+    stored.report = serde_json::from_str(&report.to_string())?;
     let manifest =
         BundleManifest { program: env!("CARGO_PKG_VERSION"), model: stored.model_version };
     // The manifest comes first, so that it identifies the archive.
@@ -113,7 +118,11 @@ pub fn pack(
     let names = names.filter(|name| OPTIONAL_FILES.contains(&name.as_str()) || is_recording(name));
     for name in names {
         let path = directory.join(&name);
-        let content = if is_recording(&name) { read_recording(&path, &text) } else { read(&path) }?;
+        let content = match name.as_str() {
+            TRACE_FILE => paths.remove_from_trace(read(&path)?)?,
+            name if is_recording(name) => read_recording(&path, &text)?,
+            _ => read(&path)?,
+        };
         entries.push((name, content));
     }
     entries.extend(files);
@@ -124,28 +133,6 @@ pub fn pack(
     }
     let contents = list_contents(directory, scenario, &entries);
     Ok(PackedBundle { archive: archive::write(&entries)?, contents })
-}
-
-/// Makes the quoted paths in a text relative to the directory of their program. The recipient has
-/// another one, and this one can reveal the names of people and projects.
-fn without_program_directories(mut text: String, scenario: &Scenario) -> String {
-    for program in scenario.protocol.programs() {
-        let directory = Path::new(".").join(&program.directory);
-        let spellings = [dunce::canonicalize(&directory), std::path::absolute(&directory)];
-        for spelling in spellings.into_iter().flatten() {
-            let quote = |path: &Path| serde_json::Value::from(path.to_string_lossy()).to_string();
-            let prefix = quote(&spelling.join(""));
-            let prefix = prefix.trim_end_matches('"');
-            // In JSON, the text of a protocol has escaped quotes.
-            let whole = quote(&spelling);
-            let escaped = format!("{}\\\"", whole.trim_end_matches('"'));
-            text = text.replace(&whole, "\".\"").replace(&escaped, "\".\\\"");
-            if spelling.parent().is_some() {
-                text = text.replace(prefix, "\"./");
-            }
-        }
-    }
-    text
 }
 
 fn list_contents(directory: &Path, scenario: &Scenario, entries: &[Entry]) -> Vec<BundledFile> {
