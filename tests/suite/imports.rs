@@ -25,6 +25,8 @@ const KNOWN_CYCLES: &[&str] = &[
     "protocols/registry: {configured, entry, port_event}",
     // `Property::quiescence` returns a type that implements `Property`.
     "sim-core/kernel: property::{checker, quiescence}",
+    // A node's layer passes a context to its handlers, and that context emits the layer's effects.
+    "sim-core/kernel: node::{context, invariants, layer}",
     // The combinators of `Protocol` return types that implement `Protocol`.
     "sim-core/kernel: {beside, invariant, nested, offering, protocol, roles, stack}",
 ];

@@ -234,7 +234,7 @@ fn the_minimized_scenario_of_a_bundle_still_needs_consent() {
         project.write(
             "own/s.ron",
             &PLAIN
-                .replace("BestEffortMulticast", r#"Python("../node.py")"#)
+                .replace("BestEffortMulticast", r#"Python(node: "node.py", directory: "..")"#)
                 .replace("agreement", "validity")
                 .replace("Crash(node: 0, when: AfterSends(1))", ""),
         );

@@ -176,7 +176,7 @@ def _mutable_parts(value: Any) -> list[Any]:
     """Returns the objects through which a value can be changed. A tuple counts if it has such an object."""
     parts: list[Any] = []
     is_instance = type(value) in names and not isinstance(value, Enum)
-    if isinstance(value, (list, tuple, set, frozenset, deque, *DICTIONARIES)):
+    if isinstance(value, ((list, tuple, set, frozenset, deque), DICTIONARIES)):
         for item in value.values() if isinstance(value, DICTIONARIES) else value:
             if type(item) not in (int, str):
                 parts += _mutable_parts(item)

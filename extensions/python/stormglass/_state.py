@@ -148,7 +148,7 @@ def _format(value: Any, enclosing: tuple[int, ...]) -> str:
     def show(item: Any) -> str:
         return fields(item, inner)
 
-    if isinstance(value, (*DICTIONARIES, Instances)):
+    if isinstance(value, (DICTIONARIES, Instances)):
         brackets, items = ("{", "}"), [f"{show(key)}: {show(item)}" for key, item in value.items()]
     elif isinstance(value, (set, frozenset)):
         brackets, items = ("{", "}"), sorted(sorted(map(show, value)), key=len)
@@ -187,7 +187,7 @@ def as_value(value: Any, enclosing: tuple[int, ...] = ()) -> Any:
     def convert(item: Any) -> Any:
         return as_value(item, (*enclosing, id(value)))
 
-    if isinstance(value, (*DICTIONARIES, Instances, Disk)):
+    if isinstance(value, (DICTIONARIES, Instances, Disk)):
         return {key if convert(key) is key else fields(key): convert(item) for key, item in value.items()}
     if isinstance(value, (list, tuple, set, frozenset, deque)):
         return list(map(convert, value))

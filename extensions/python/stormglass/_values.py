@@ -71,7 +71,8 @@ _STANDARD: dict[type, tuple[Callable[..., Any], Callable[[Any], dict[str, Any]]]
 DICTIONARIES: tuple[type[dict[Any, Any]], ...] = (dict,)
 """The built-in mappings. Python 3.15 adds `frozendict`, which is no subclass of `dict`."""
 
-if _frozendict := getattr(builtins, "frozendict", None):
+_frozendict: Any = getattr(builtins, "frozendict", None)
+if _frozendict:
     DICTIONARIES += (_frozendict,)
     _STANDARD[_frozendict] = (lambda **fields: _frozendict(fields[""]), lambda value: {"": dict(value)})
 

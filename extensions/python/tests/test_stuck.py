@@ -36,7 +36,8 @@ def start(project: Project, loop: str, timeout: str, verb: str = "run") -> subpr
 @pytest.mark.parametrize("loop", IN_C)
 def test_a_loop_in_c_ends_at_the_timeout(project: Project, loop: str) -> None:
     output = start(project, loop, "200ms").communicate()[0]
-    assert "busy for more than 200ms" in output and 'File "node.py", line 7, in start' in output, output
+    assert "busy for more than 200ms" in output, output
+    assert 'File "node.py", line 7, in start' in output, output
 
 
 @pytest.mark.parametrize("loop", [IN_C[0], "while True: pass", "__import__('os').read(__import__('os').pipe()[0], 1)"])
@@ -48,4 +49,5 @@ def test_sigterm_ends_a_busy_handler(project: Project, loop: str, verb: str) -> 
     process.terminate()
     output = process.communicate(timeout=60)[0]
     assert process.returncode == 143, output
-    assert "stopped while Python was busy" in output and 'File "node.py", line 7, in start' in output, output
+    assert "stopped while Python was busy" in output, output
+    assert 'File "node.py", line 7, in start' in output, output

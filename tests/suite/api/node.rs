@@ -96,7 +96,7 @@ fn a_search_and_an_exploration_find_the_bug_of_a_node() {
     let check = |deduplicate| Check::new::<Journal>(&path).set("protocol.deduplicate", deduplicate);
     check(true).seeds(300).assert_passes();
     check(false).seeds(300).assert_fails();
-    check(false).exhaustive(Bounds::default()).assert_fails();
+    check(false).exhaustive(Bounds { timers: 1, ..Bounds::default() }).assert_fails();
 }
 
 #[test]

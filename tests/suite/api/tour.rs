@@ -106,7 +106,7 @@ fn a_built_in_protocol_is_embedded_with_the_defaults_of_a_scenario() {
     use stormglass::consensus::raft::RaftSettings;
     use stormglass::consensus::replicated_log::LogRequest;
     use stormglass::prelude::*;
-    use stormglass::udp::{Peer, Peers, host};
+    use stormglass::udp::{Host, Peer, Peers};
 
     for arguments in ["", "pre_vote: false, heartbeat_every: 20ms"] {
         let text = format!(r#"Scenario(name: "raft", nodes: 3, protocol: Raft({arguments}))"#);
@@ -123,7 +123,8 @@ fn a_built_in_protocol_is_embedded_with_the_defaults_of_a_scenario() {
     let address = std::net::UdpSocket::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
     let peers = Peers::new("raft", None, &[Peer { id: NodeId(0), address, key: None }]).unwrap();
     let settings: RaftSettings = stormglass::settings::parse(1, "").unwrap();
-    let mut node = host(NodeId(0), &peers, move |it| settings.layers(it.me)).unwrap();
+    let host = Host::new(NodeId(0), &peers).volatile();
+    let mut node = host.start(move |context| settings.layers(context.me)).unwrap();
     node.request(&LogRequest::Append(Text::from("x"))).unwrap();
     assert!(node.indications().any(|it| it.to_string().contains(r#""x""#)));
 }

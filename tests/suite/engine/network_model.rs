@@ -132,6 +132,11 @@ fn each_edge_of_a_path_loses_messages_independently() {
     }
 }
 
+/// Returns the size of the packet that carries the text `m`.
+fn packet_bytes() -> u64 {
+    u64::from(kernel::canonical::digest(&"m").size + engine::sim::HEADER_BYTES)
+}
+
 /// At 8 kbit/s, a byte takes 1 ms. The latency is 1 ms.
 #[test]
 fn fan_out_and_incast_take_one_transmission_time_per_message() {
@@ -146,8 +151,7 @@ fn fan_out_and_incast_take_one_transmission_time_per_message() {
                 r#"nodes: {nodes}, network: ({network}), protocol: BestEffortMulticast, links: Assumed(Reliable),
                 workload: [(at: "0s", node: {senders}, do: Multicast("m"))]"#
             ));
-            let size = run.metrics.counters.bytes / run.metrics.counters.messages;
-            let unit = MS * (size + u64::from(engine::sim::HEADER_BYTES));
+            let unit = MS * packet_bytes();
             let arrivals = arrivals(&run).into_iter().filter(|(to, _)| receivers(*to));
             arrivals
                 .inspect(|(_, at)| assert_eq!((at - MS) % unit, 0))
@@ -175,8 +179,7 @@ fn full_uplinks_and_downlinks_drop_messages_unless_links_are_assumed() {
             simulate(&fields).metrics.counters
         };
         let lossy = counters("Weaker(FairLoss)");
-        let received =
-            20 * (200 / (lossy.bytes / lossy.messages + u64::from(engine::sim::HEADER_BYTES)));
+        let received = 20 * (200 / packet_bytes());
         assert_eq!((lossy.received, lossy.overflowed), (received, 380 - received), "{limit}");
         assert_eq!(counters("Assumed(Reliable)").received, 380, "{limit}");
     }
@@ -404,7 +407,7 @@ fn exactly_the_messages_that_udp_rejects_are_too_large() {
     let limit = udp::wire::WireLimits::DEFAULT.message_bytes_max;
     for (size, network) in (limit - 12..limit).flat_map(|it| [(it, "()"), (it, "(fifo: true)")]) {
         let counters = send_large(size, 1, &format!("network: {network}")).metrics.counters;
-        let fits = u64::from(counters.bytes <= u64::from(limit));
+        let fits = u64::from(kernel::canonical::digest(&"m".repeat(size as usize)).size <= limit);
         assert_eq!((counters.received, counters.too_large), (fits, 1 - fits), "{size}B");
     }
     for links in ["Tcp", "Assumed(Reliable)"] {

@@ -365,7 +365,7 @@ fn an_invalid_upgrade_is_an_error_before_the_run() {
         Raft | Upgrade(0, {"timeout": 1s}, at: 1s) | can change only `protocol`
         Raft | Upgrade(0, {"protocol.time_out": 1s}, at: 1s) | time_out
         Raft | Upgrade(0, {"protocol": Pbft}, at: 1s) | cannot change the protocol
-        RetryRpc | Upgrade(0, {"protocol.tiers": [3]}, at: 1s) | cannot change the roles
+        RetryRpc | Upgrade(0, {"protocol.tiers": [3]}, at: 1s) | cannot change `tiers`
         Services({"a": (replicas: 2, on: {"x": []}), "b": (on: {"x": []}), "c": (replicas: 2)}) | Upgrade("b", {"protocol.services.a.on.x": []}, at: 1s) | restarts no node of `a`
         Services({"a": (replicas: 2, on: {"x": []}), "b": (on: {"x": []}), "c": (replicas: 2)}) | Upgrade("a", {"protocol.services.a.replicas": 3}, at: 1s) | cannot change `replicas`
         Raft | Upgrade(0, (timeout: 1s), at: 1s) | must be a map

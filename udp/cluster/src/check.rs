@@ -19,7 +19,7 @@ use udp::stats::LoopStats;
 use crate::membership::Membership;
 use crate::merge::{MergeOptions, Merged, ReplayError, merge};
 use crate::recordings::{RecordingFile, with_limits_of};
-use crate::traffic::correct_bytes;
+use crate::traffic::{Traffic, correct_bytes};
 
 /// The message of a panic that only a recording reports.
 const UNKNOWN_PANIC: &str = "from a recording";
@@ -91,7 +91,7 @@ pub(crate) fn check_whole_cluster(
     panicked: Option<ProtocolPanic>,
     simulated: Run,
 ) -> CheckedRun {
-    correct_bytes(scenario, std::slice::from_ref(recording), &mut outcome);
+    correct_bytes(scenario, std::iter::once(traffic(recording)), &mut outcome);
     let mut run = evaluate_outcome(scenario, outcome, panicked, simulated.metrics.steps);
     apply_suspensions(scenario, std::slice::from_ref(recording), &mut run);
     run::apply_stalled_links(scenario, &simulated, &mut run);
@@ -140,7 +140,7 @@ fn check_processes(
         merged.end_time = merged.end_time.min(stopped_at);
     }
     let mut outcome = merged.outcome(&judged);
-    correct_bytes(scenario, recordings, &mut outcome);
+    correct_bytes(scenario, recordings.iter().map(traffic), &mut outcome);
     let simulated = match options.simulated {
         Some(simulated) if !is_stopped_early => simulated,
         _ => {
@@ -386,4 +386,8 @@ fn stall_notes(recordings: &[RecordingFile]) -> Vec<Note> {
         }
     }
     notes
+}
+
+fn traffic(recording: &RecordingFile) -> Traffic {
+    recording.summary.traffic.with_encryption(&recording.summary.stats.encryption)
 }

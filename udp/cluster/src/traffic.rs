@@ -9,10 +9,8 @@ use engine::sim::{Output, SimOutcome, datagram_bytes};
 use format::Scenario;
 use kernel::id::NodeId;
 use kernel::wire;
-use udp::encryption;
+use udp::encryption::{self, EncryptionStats};
 use udp::wire::{DATAGRAM_MAX, DATAGRAM_MIN};
-
-use crate::recordings::RecordingFile;
 
 /// The bytes of a frame that its packet lacks: its kind, the kind of its receivers, and the
 /// incarnation.
@@ -28,9 +26,15 @@ pub(crate) struct Traffic {
     datagrams: u64,
     /// The size of those datagrams without encryption.
     bytes: u64,
+    is_encrypted: bool,
 }
 
 impl Traffic {
+    /// Returns the traffic of a process with these counts of its encryption.
+    pub(crate) fn with_encryption(self, stats: &EncryptionStats) -> Traffic {
+        Traffic { is_encrypted: *stats != EncryptionStats::default(), ..self }
+    }
+
     /// Adds the messages among outputs that were released together.
     pub(crate) fn add(&mut self, outputs: &[Output]) {
         let mut free_bytes: BTreeMap<(NodeId, NodeId), usize> = BTreeMap::new();
@@ -58,19 +62,18 @@ impl Traffic {
 /// Scales the counts of bytes in an outcome to the datagrams that the processes have sent.
 pub(crate) fn correct_bytes(
     scenario: &Scenario,
-    recordings: &[RecordingFile],
+    processes: impl Iterator<Item = Traffic>,
     outcome: &mut SimOutcome,
 ) {
     if scenario.links.is_tcp() || scenario.protocol.entry.info.has_own_transport {
         return;
     }
-    let sent = |recording: &RecordingFile| {
-        let Traffic { datagrams, bytes, .. } = recording.summary.traffic;
-        let is_encrypted = recording.summary.stats.encryption != Default::default();
-        bytes + u64::from(is_encrypted) * datagrams * encryption::OVERHEAD as u64
-    };
-    let sent: u64 = recordings.iter().map(sent).sum();
-    let counted: u64 = recordings.iter().map(|recording| recording.summary.traffic.counted).sum();
+    let (mut sent, mut counted) = (0, 0);
+    for traffic in processes {
+        let encrypted = u64::from(traffic.is_encrypted) * traffic.datagrams;
+        sent += traffic.bytes + encrypted * encryption::OVERHEAD as u64;
+        counted += traffic.counted;
+    }
     let snapshots =
         outcome.real_time.snapshots.iter_mut().chain(&mut outcome.real_time.idle_snapshots);
     for counters in snapshots.map(|snapshot| &mut snapshot.counters).chain([&mut outcome.counters])

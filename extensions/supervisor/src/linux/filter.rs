@@ -5,8 +5,10 @@ use std::io;
 use libc::*;
 
 use super::contention::LOCK_COMMANDS;
-use super::guarded::WRITING_FLAGS;
 use super::thread::Thread;
+
+/// The flags with which `open` can change a file.
+pub const WRITING_FLAGS: c_int = O_WRONLY | O_RDWR | O_CREAT | O_TRUNC;
 
 type Calls = &'static [(c_long, &'static str)];
 

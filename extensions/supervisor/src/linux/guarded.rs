@@ -8,11 +8,9 @@ use std::{fs, io};
 use libc::*;
 
 use super::Supervisor;
+use super::filter::WRITING_FLAGS;
 use super::thread::Thread;
 use crate::{Access, WriteGuard};
-
-/// The flags with which `open` can change a file.
-pub const WRITING_FLAGS: c_int = O_WRONLY | O_RDWR | O_CREAT | O_TRUNC;
 
 impl Supervisor {
     /// Handles a call of a program without a machine, and returns whether it is a guarded one.

@@ -18,6 +18,7 @@ mod schedule;
 mod signals;
 mod spin;
 mod stepping;
+mod synced_part;
 mod sys;
 mod system_calls;
 mod thread;

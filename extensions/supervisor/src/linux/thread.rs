@@ -7,7 +7,7 @@ use std::rc::Rc;
 
 use libc::user_regs_struct;
 
-use super::machine::SyncedPart;
+use super::synced_part::SyncedPart;
 use super::sys::vdso::Vdso;
 use super::sys::{self, Descriptor, PidFd, Tid};
 

@@ -505,7 +505,7 @@ fn rejects_invalid_workload_entries() {
 fn rejects_invalid_networks() {
     for (field, message) in [
         (
-            "network: (bandwidth: \"10Mbps\"),",
+            "network: (bandwidth: \"10mbps\"),",
             "error[S113]: `bandwidth` must be a rate with a unit (did you mean `Mbit/s`?)",
         ),
         (

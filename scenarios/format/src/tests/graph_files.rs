@@ -55,6 +55,11 @@ proptest! {
         let is_used = ["distance", "weight"].contains(&name) && values.contains(&Some("200"));
         for graph in in_every_format(name, &values) {
             let errors = errors(&graph);
+            // In a table, an omitted weight is an empty cell, which is an error of its own.
+            if graph.starts_with("from,") && values.contains(&None) {
+                prop_assert_eq!(errors.len(), 1, "{}", graph);
+                continue;
+            }
             prop_assert_eq!(errors.len(), usize::from(!is_used), "{}: {:?}", graph, errors);
             prop_assert!(errors.iter().all(|it| it.contains("`per_weight` has no effect")));
         }

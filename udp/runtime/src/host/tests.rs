@@ -141,7 +141,8 @@ fn node_restarts_with_persisted_state() {
     let peers = peers(2, &[]);
     let state = dir.path().join("n1.redb");
     let logged_link = |_: &NodeContext| LoggedLink::<u32>::new(LINK);
-    let node0 = host(NodeId(0), &peers, logged_link).unwrap();
+    assert!(matches!(host(NodeId(0), &peers, logged_link), Err(HostError::MissingStateFile)));
+    let node0 = Host::new(NodeId(0), &peers).volatile().start(logged_link).unwrap();
     let mut delivered = Vec::new();
     for incarnation in 0..3 {
         let mode = if incarnation == 0 { OpenMode::Fresh } else { OpenMode::Existing };
@@ -505,7 +506,7 @@ fn a_host_has_gauges_and_a_wall_clock_and_refuses_another_disk() {
     assert!(std::time::UNIX_EPOCH.elapsed().unwrap().abs_diff(time) < TIMEOUT);
     assert_eq!(node.stop().unwrap().stats.gauges["kept"], 7);
     let error = host(OpenMode::Existing).start(|_| Keeper::<Pair>::default()).unwrap_err();
-    assert!(error.to_string().contains("decode"), "{error}");
+    assert!(error.to_string().contains("would misread"), "{error}");
 }
 
 #[macros::payload]

@@ -73,8 +73,8 @@ pub(super) fn share_address(socket: &Socket, main: &UdpSocket, peer: SocketAddr)
     socket.set_reuse_port(true)?;
     main.set_reuse_port(true)?;
     let connected = socket.bind(&address.into()).and_then(|()| socket.connect(&remote.into()));
-    // This keeps other processes from binding the address. The further sockets must still allow it,
-    // for the next one of them.
+    // The further sockets keep the option, because the next one could not bind otherwise. A second
+    // node does not set it, so it still cannot bind.
     main.set_reuse_port(false)?;
     connected
 }

@@ -421,7 +421,5 @@ fn each_peer_can_get_its_own_send_buffer() {
         peer.send_to(b"in", own).unwrap();
     }
     assert_eq!(receive_datagrams(&mut sockets, 3).len(), 3);
-    let intruder = socket2::Socket::new(socket2::Domain::IPV4, socket2::Type::DGRAM, None).unwrap();
-    intruder.set_reuse_port(true).unwrap();
-    assert!(intruder.bind(&own.into()).is_err());
+    assert!(Sockets::bind(&[(A, own)], None).is_err());
 }

@@ -26,6 +26,9 @@ const DISK_SETTINGS: &str = "disk_settings";
 /// The key of the [`Shape`] of the stored values, as of the latest start.
 const DISK_SHAPE: &str = "disk_shape";
 
+/// The length at which the description of a changed type is cut. The file supplies parts of it.
+const CONFLICT_CHARS_MAX: usize = 300;
+
 /// The settings on which the meaning of a disk depends, by name, each with its value if it has one.
 pub type DiskSettings = BTreeMap<String, Option<String>>;
 
@@ -154,7 +157,10 @@ impl Owner {
         own.verify_settings(&read(meta, DISK_SETTINGS)?.unwrap_or_default(), &settings)?;
         compare("set of nodes", &list(&self.nodes), &list(&nodes))?;
         match own.disk_shape.conflict_with(&read(meta, DISK_SHAPE)?.unwrap_or_default()) {
-            Some(conflict) => Err(InternalError::TypeChanged(text::sanitize(&conflict))),
+            Some(conflict) => Err(InternalError::TypeChanged(kernel::text::sanitize(
+                &conflict,
+                CONFLICT_CHARS_MAX,
+            ))),
             None => Ok(()),
         }
     }

@@ -56,8 +56,8 @@ pub(super) fn export_bundle(
     let (sources, scenario) = load_scenario(registry, received, &path)?;
     let name = output.file_name().unwrap_or_default().to_string_lossy();
     let reproduce = format!("{} run {}", program_name(), shell_quote(&name));
-    let bundle =
-        pack(&dir, &scenario, &sources, &reproduce, read_recording).map_err(Error::read)?;
+    let bundle = pack(&dir, &scenario, &sources, &reproduce, std::env::home_dir(), read_recording)
+        .map_err(Error::read)?;
     let outside = bundle.contents.iter().filter(|it| it.is_outside).flat_map(|it| &it.origin);
     let outside: String = outside.map(|path| format!("\n  {}", display(path))).collect();
     if !outside.is_empty() && !args.allow_outside_files {

@@ -9,13 +9,13 @@ use rustix::fs::{Stat, fcntl_getfl, fstat};
 
 use super::Machine;
 use super::journal::Target;
-use super::page_cache::SyncedPart;
 use super::root::PROC_FILES;
 use crate::START_OF_RUN;
 use crate::linux::Supervisor;
 use crate::linux::durations::{MILLISECOND, SECOND};
 use crate::linux::io::{Transfer, is_read};
 use crate::linux::outcome::{Outcome, error};
+use crate::linux::synced_part::SyncedPart;
 use crate::linux::sys::Descriptor;
 use crate::linux::thread::{State, Thread};
 

@@ -14,13 +14,11 @@ use rustix::fs::{SeekFrom, seek};
 use rustix::io::Errno;
 
 use crate::LostChange;
+use crate::linux::synced_part::WHOLE_FILE;
 
 const PAGE: u64 = 4_096;
 type Page = [u8; PAGE as usize];
 const ZEROS: &Page = &[0; PAGE as usize];
-
-/// The offsets of a whole file.
-pub const WHOLE_FILE: Range<u64> = 0..i64::MAX.cast_unsigned();
 
 /// A copy of a file. Holes occupy no memory, because mapped files are often large and sparse.
 #[derive(Default)]

@@ -5,9 +5,9 @@ use std::ops::Range;
 use libc::*;
 
 use super::Machine;
-use super::page_cache::SyncedPart;
 use crate::linux::Supervisor;
 use crate::linux::outcome::Outcome;
+use crate::linux::synced_part::SyncedPart;
 use crate::linux::thread::{State, Thread};
 
 impl Machine {

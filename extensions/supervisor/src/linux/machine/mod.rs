@@ -3,6 +3,7 @@
 
 mod attributes;
 mod fifos;
+mod file_id;
 mod files;
 mod journal;
 mod mapped;
@@ -35,10 +36,11 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use super::Supervisor;
 use super::sys::{self, namespaces, path_of};
 use super::system_calls::Rejections;
+use crate::linux::synced_part::SyncedPart;
 use crate::{ASSERTIONS, Flow, FlowEvent, Loss, MachineOptions, Options};
+use file_id::FileId;
 use network::Network;
-pub(super) use page_cache::SyncedPart;
-use page_cache::{FileId, PageCache};
+use page_cache::PageCache;
 
 /// A handle to a simulated host. Its files are in memory, and the kernel frees them when the last
 /// handle is dropped or this process dies.

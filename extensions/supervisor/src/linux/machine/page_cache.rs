@@ -7,44 +7,25 @@
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io;
-use std::ops::Range;
 use std::os::unix::fs::{MetadataExt, PermissionsExt};
 
 use rand_chacha::rand_core::Rng;
 
+use super::file_id::FileId;
 use super::journal::Journal;
-use super::mapped::{MappedFile, WHOLE_FILE};
+use super::mapped::MappedFile;
 use super::path_of;
 use super::tree::machine_path;
 use super::undo::{Change, UndoLog};
 use crate::Loss;
 use crate::linux::durations::SECOND;
+use crate::linux::synced_part::{SyncedPart, WHOLE_FILE};
 
 /// The age at which Linux starts to write dirty data back (`vm.dirty_expire_centisecs`).
 const DIRTY_EXPIRY: u64 = 30 * SECOND;
 /// The numbers of dirty files, and of dirty bytes in one file, that start an early writeback.
 const DIRTY_FILES_MAX: usize = 128;
 const DIRTY_BYTES_MAX: u64 = 256 << 20;
-
-/// A file of a machine, by the numbers that its programs see.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct FileId {
-    pub device: u64,
-    pub inode: u64,
-}
-
-impl FileId {
-    /// The device number of the disk. Those of the volatile file systems follow it.
-    pub const DISK: u64 = 1;
-
-    pub const fn on_disk(inode: u64) -> FileId {
-        FileId { device: FileId::DISK, inode }
-    }
-
-    pub const fn is_on_disk(self) -> bool {
-        self.device == FileId::DISK
-    }
-}
 
 #[derive(Default)]
 pub struct PageCache {
@@ -69,19 +50,6 @@ pub struct PageCache {
 pub struct Recorded {
     inode: u64,
     number: u64,
-}
-
-/// The part of a file that a sync covers.
-#[derive(Clone, Debug)]
-pub struct SyncedPart {
-    pub inode: u64,
-    pub offsets: Range<u64>,
-}
-
-impl SyncedPart {
-    pub const fn whole_file(inode: u64) -> SyncedPart {
-        SyncedPart { inode, offsets: WHOLE_FILE }
-    }
 }
 
 /// Opens a program's file again, because its descriptor may be write-only, may append, and may hold

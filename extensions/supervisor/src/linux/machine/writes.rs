@@ -11,12 +11,13 @@ use libc::*;
 use rustix::fs::{Stat, tell};
 use rustix::io::ioctl_fionread;
 
-use super::page_cache::{SyncedPart, reopen};
+use super::page_cache::reopen;
 use super::undo::Change;
 use super::{FileId, Machine};
 use crate::linux::Supervisor;
 use crate::linux::io::Transfer;
 use crate::linux::outcome::{Outcome, error};
+use crate::linux::synced_part::SyncedPart;
 use crate::linux::sys::Descriptor;
 use crate::linux::thread::{State, Thread};
 

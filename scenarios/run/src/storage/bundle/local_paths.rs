@@ -19,14 +19,14 @@ pub(super) struct LocalPaths {
 }
 
 impl LocalPaths {
-    pub(super) fn of(scenario: &Scenario) -> LocalPaths {
+    pub(super) fn of(scenario: &Scenario, home: Option<PathBuf>) -> LocalPaths {
         let mut programs = Vec::new();
         for program in scenario.protocol.programs() {
             let directory = Path::new(".").join(&program.directory);
             programs.extend(dunce::canonicalize(&directory));
             programs.extend(std::path::absolute(&directory));
         }
-        let home = std::env::home_dir().filter(|_| !programs.is_empty());
+        let home = home.filter(|_| !programs.is_empty());
         LocalPaths { programs, home }
     }
 

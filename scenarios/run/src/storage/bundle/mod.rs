@@ -84,7 +84,7 @@ pub struct BundledFile {
 
 /// Packs a run directory into a bundle. `reproduce_command` is the command that reproduces the run
 /// from the bundle. `read_recording` returns a recording with the bundle's scenario in place of its
-/// own, which has paths of this machine.
+/// own, which has paths of this machine. Displayed paths in `home` start with `~` instead.
 ///
 /// # Errors
 /// Fails if a file cannot be read or the run is too large. The error message includes the path.
@@ -93,10 +93,11 @@ pub fn pack(
     scenario: &Scenario,
     sources: &Sources,
     reproduce_command: &str,
+    home: Option<PathBuf>,
     read_recording: impl Fn(&Path, &str) -> io::Result<Vec<u8>>,
 ) -> io::Result<PackedBundle> {
     let (text, files) = scenario.resolved_with_files(sources)?;
-    let paths = LocalPaths::of(scenario);
+    let paths = LocalPaths::of(scenario, home);
     let text = paths.remove_from_scenario(text);
     let mut stored = StoredReport::read(directory)?;
     let mut report = serde_json::to_value(&stored.report)?;
