@@ -3,10 +3,11 @@
 #![cfg(unix)]
 
 use std::fs;
+use std::io::{BufRead, BufReader};
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::process::{Command, Stdio};
-use std::thread::park_timeout;
+use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::Duration;
 
 use tempfile::TempDir;
@@ -448,15 +449,15 @@ fn every_workload_and_nemesis_gives_a_valid_scenario() {
 #[test]
 fn no_process_outlives_a_killed_simulator() {
     for mode in ["supervised", "library", "real-time"] {
-        let project = Project::with_script(
-            "#!/bin/sh\nexec 3>fifo\n(trap '' HUP TERM; : >runs/ready; while :; do :; done) &\nwait",
-        );
         let scratch = temp_dir();
-        // Nodes get links to these two entries.
-        fs::create_dir(project.path().join("runs")).unwrap();
-        assert!(
-            Command::new("mkfifo").arg(project.path().join("fifo")).status().unwrap().success()
-        );
+        // The path is absolute, because a node's working directory is private.
+        let outside = temp_dir();
+        let fifo = outside.path().join("fifo");
+        assert!(Command::new("mkfifo").arg(&fifo).status().unwrap().success());
+        let project = Project::with_script(&format!(
+            "#!/bin/sh\nexec 3>'{}'\n(trap '' HUP TERM; echo ready >&3; while :; do :; done) &\nwait",
+            fifo.display()
+        ));
         let mut simulator = Command::new(env!("CARGO_BIN_EXE_stormglass"));
         simulator.args([
             "maelstrom",
@@ -475,15 +476,17 @@ fn no_process_outlives_a_killed_simulator() {
             .stderr(Stdio::null())
             .spawn()
             .unwrap();
-        let fifo = fs::File::open(project.path().join("fifo")).unwrap();
-        while !project.path().join("runs/ready").exists() {
-            park_timeout(Duration::from_millis(10));
-        }
+        let (sender, lines) = mpsc::channel();
+        std::thread::spawn(move || {
+            let fifo = BufReader::new(fs::File::open(fifo).unwrap());
+            fifo.lines().try_for_each(|line| sender.send(line.unwrap()))
+        });
+        let patience = Duration::from_secs(30);
+        let first_line = lines.recv_timeout(patience);
         simulator.kill().unwrap();
         simulator.wait().unwrap();
-        let (sender, receiver) = std::sync::mpsc::channel();
-        std::thread::spawn(move || sender.send(std::io::read_to_string(fifo).is_ok()));
-        assert_eq!(receiver.recv_timeout(Duration::from_secs(30)), Ok(true), "{mode}");
+        assert_eq!(first_line.as_deref(), Ok("ready"), "{mode}");
+        assert_eq!(lines.recv_timeout(patience), Err(RecvTimeoutError::Disconnected), "{mode}");
     }
 }
 
