@@ -40,7 +40,7 @@ pub mod prelude {
     pub use kernel::interface::InterfaceOutput::{Notification, Response};
     pub use kernel::interface::{Interface, InterfaceOutput};
     pub use kernel::interposer::Interposer;
-    pub use kernel::node::{Below, Cluster, Context, Invariants, Node, Role};
+    pub use kernel::node::{Below, Cluster, Context, Invariants, Node};
     pub use kernel::port::{
         Arrival, AtLeast, Authenticated, FairLoss, Fifo, Group, Guarantee, Ind, Link, Logged, Net,
         Payload, Port, Reliable, Req, Silent, Stubborn, Transmit,
@@ -54,7 +54,7 @@ pub mod prelude {
     pub use kernel::protocol_spec::{
         Checks, FaultAssumptions, FaultFamily, FaultModel, FaultTolerance, Hosting,
         Instrumentation, Layers, MessageComplexity, MessageCost, Obligations, Properties,
-        ProtocolInfo, ProtocolSpec, Roles, Template,
+        ProtocolInfo, ProtocolSpec, Role, SystemObligations, Template,
     };
     pub use kernel::random::Probability;
     pub use kernel::roles::EitherPort;

@@ -57,6 +57,19 @@ pub fn explore_and_report(
             format!("note: `fault_model` allows no permanent crash of {nodes}; `--crashes` does");
         text += &wrap("  ", &note, "        ");
     }
+    let budgets = search::explored_budgets(scenario);
+    for budget in budgets.iter().filter(|budget| budget.max_faulty < options.bounds.crashes.into())
+    {
+        let count = match budget.max_faulty {
+            0 => "no node".to_owned(),
+            count => format!("at most {count} of the {} nodes", budget.size()),
+        };
+        let note = format!(
+            "note: {count} of the role `{}` can stay down, unless `faults` lists more crashes",
+            budget.role
+        );
+        text += &wrap("  ", &note, "        ");
+    }
     for note in &explored.notes {
         let sentence = format!("in a simulated run, {note}");
         text += &format_note(note.level(), &sentence, &|style, it| out.emphasize(style, it));

@@ -50,7 +50,6 @@ impl ProtocolSpec for Chord {
         let mut assumptions = FaultAssumptions::from(FaultTolerance {
             max_faulty: 1,
             rule: "fewer crashes than successors",
-            faultable_nodes: FaultTolerance::ANY_NODE,
         });
         for family in TIMING_FAULTS {
             assumptions = assumptions.exclude(family, "timeouts must be accurate");

@@ -112,13 +112,13 @@ impl ProtocolSpec for OmniPaxos {
     }
 
     /// Excludes the nodes that scenarios add or remove, because only members can propose commands.
-    fn roles(&self) -> Roles {
-        match self.members {
-            Some(count) => {
-                Roles::new("client").with("server", 0..1).with("server", count..u32::MAX)
-            }
-            None => Roles::default(),
-        }
+    fn roles(&self) -> Vec<Role> {
+        let Some(count) = self.members else { return Vec::new() };
+        vec![
+            Role::exactly(1, "server").numbered(),
+            Role::exactly(count.saturating_sub(1), "client").numbered().takes_requests(),
+            Role::at_least(0, "server").numbered(),
+        ]
     }
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {

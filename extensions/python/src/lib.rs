@@ -7,6 +7,7 @@
 mod channel;
 mod host;
 mod interpreter;
+mod invariant;
 mod marshal;
 mod message;
 mod name;
@@ -17,6 +18,7 @@ mod pipes;
 mod program;
 mod property;
 mod protocol_spec;
+mod roles;
 mod settings;
 mod stack_dump;
 mod step;

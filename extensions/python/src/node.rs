@@ -86,7 +86,7 @@ pub struct Storage(BTreeMap<Value, Value>);
 pub struct Update(Vec<(Value, Option<Value>)>);
 
 impl Storage {
-    fn write(&self, writer: &mut Writer) {
+    pub(crate) fn write(&self, writer: &mut Writer) {
         writer.tuple(self.0.len());
         for (key, value) in &self.0 {
             writer.tuple(2).value(key).value(value);
@@ -196,6 +196,10 @@ impl<P> Process<P> {
         let object = settings.new_object();
         Process { object, timers: BTreeMap::new(), settings: Ignored(settings), port: PhantomData }
     }
+
+    pub const fn object(&self) -> &Object {
+        &self.object
+    }
 }
 
 impl<P> fmt::Debug for Process<P> {
@@ -300,13 +304,6 @@ impl<P: Port> Process<P> {
     fn execute(&mut self, action: Action, fx: &mut impl Effects<Self>) -> Result<(), Failure> {
         match action {
             Action::Send(groups, message) => {
-                if self.settings.program.description.observes_messages() {
-                    let receivers = receivers(&groups, fx.env());
-                    fx.indicate(Either::Right(Indication::Transmission(
-                        receivers,
-                        message.clone(),
-                    )));
-                }
                 groups.into_iter().for_each(|to| fx.send(to, message.clone()))
             }
             Action::Indicate(value) => {
@@ -340,20 +337,6 @@ impl<P: Port> Process<P> {
         );
         self.timers.insert(timer, schedule);
     }
-}
-
-/// Returns the members of the groups that an [`Action::Send`] can have.
-fn receivers(groups: &[Group], env: &Env) -> Vec<NodeId> {
-    let mut receivers = Vec::new();
-    for group in groups {
-        let all = (0..env.nodes).map(NodeId);
-        match group {
-            Group::One(node) => receivers.push(*node),
-            Group::Others => receivers.extend(all.filter(|it| *it != env.me)),
-            _ => receivers.extend(all),
-        }
-    }
-    receivers
 }
 
 fn boot_event(settings: &PythonSettings, boot: &Boot<Storage>, env: &Env) -> Vec<u8> {

@@ -5,7 +5,7 @@
 //! handler must run, by replaying the inputs that the instance has not seen. A step that an earlier
 //! object has taken from the same history is read from a cache.
 
-use std::cell::Cell;
+use std::cell::{Cell, OnceCell};
 use std::fmt;
 use std::hash::{Hash, Hasher};
 use std::rc::Rc;
@@ -46,6 +46,9 @@ pub struct Object {
     /// The ID of the instance in the interpreter, and that of the last step that the instance has
     /// taken.
     instance: Cell<Option<(u64, u64)>>,
+    /// The encoded attributes after the last step. A step does not hold them, because the history
+    /// would then keep every earlier state.
+    attributes: OnceCell<Rc<str>>,
 }
 
 fn hash_bytes(bytes: &[u8]) -> u64 {
@@ -57,7 +60,7 @@ fn hash_bytes(bytes: &[u8]) -> u64 {
 impl Object {
     /// Returns an object that does not exist yet. Its first event creates it.
     pub const fn new(lease: Rc<Lease>, policy: Policy) -> Object {
-        Object { lease, policy, last: None, instance: Cell::new(None) }
+        Object { lease, policy, last: None, instance: Cell::new(None), attributes: OnceCell::new() }
     }
 
     pub fn program(&self) -> &'static Program {
@@ -82,6 +85,7 @@ impl Object {
         nodes: u32,
         callbacks: &mut dyn Callbacks,
     ) -> Result<Outcome, Failure> {
+        self.attributes.take();
         // With a terminal, every handler must run, because it can print or start the debugger.
         let may_be_cached = self.policy.reuses_steps
             && callbacks.terminal().is_none()
@@ -137,6 +141,22 @@ impl Object {
         self.last
             .as_ref()
             .map_or("", |it| it.summary.get_or_init(|| self.query("summary").unwrap_or_default()))
+    }
+
+    /// Returns the encoded attributes, unless the object has not started.
+    pub fn attributes(&self) -> Result<Option<Rc<str>>, Failure> {
+        if self.has_started() && self.attributes.get().is_none() {
+            let answer = self.query("copy")?;
+            self.attributes.get_or_init(|| answer.into());
+        }
+        Ok(self.attributes.get().cloned())
+    }
+
+    /// Handles the only event of this object, and returns its effects. The cache would gain nothing
+    /// from them.
+    pub fn evaluate(self, event: &[u8]) -> Result<Vec<u8>, Failure> {
+        let request = Request { event: Some((event, [0; 2])), ..Request::default() };
+        self.call(request, &mut Unattended).map(|reply| reply.effects)
     }
 
     /// Returns the answer to a query of `_host.py`, unless the object has not started or has failed.
@@ -195,6 +215,7 @@ impl Clone for Object {
     fn clone(&self) -> Object {
         let mut copy = Object::new(Rc::clone(&self.lease), self.policy);
         copy.last.clone_from(&self.last);
+        copy.attributes.clone_from(&self.attributes);
         copy
     }
 }

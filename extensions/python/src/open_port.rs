@@ -46,8 +46,8 @@ pub enum Indication {
     /// incarnation.
     #[display("{_1} returned {_2}")]
     Response(u64, Message, Value),
-    /// A message that the node is about to send to these nodes. It is reported only if a property
-    /// observes messages.
+    /// A message to these nodes, as the recordings of version 0.2 store it. A node reports a probe
+    /// instead.
     #[display("sends {_1}")]
     Transmission(Vec<NodeId>, Message),
 }

@@ -24,6 +24,7 @@ macro_rules! modules {
 const MODULES: &[(&str, &str)] = modules!(
     "__init__",
     "_components",
+    "_copies",
     "_describe",
     "_disk",
     "_guards",
@@ -44,6 +45,7 @@ const MODULES: &[(&str, &str)] = modules!(
     "_values",
     "_virtual",
     "clocked",
+    "invariants",
     "node",
     "ports",
     "properties",

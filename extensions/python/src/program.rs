@@ -85,12 +85,11 @@ pub struct Description {
     pub defaults: Vec<(Name, serde_json::Value)>,
     pub operations: Vec<Operation>,
     pub properties: Vec<PropertyClass>,
+    pub invariants: Vec<InvariantClass>,
     /// The name of the first class.
     pub name: String,
-    /// The name of the group of each class.
-    pub groups: Vec<String>,
-    /// For each class after the first, whether its nodes are further replicas of the first class.
-    pub is_replica: Vec<bool>,
+    /// The role of each class.
+    pub groups: Vec<GroupClass>,
     pub has_summary: bool,
     has_own_outputs: bool,
     has_disk: bool,
@@ -102,11 +101,26 @@ pub struct Description {
     pub interpreter_limit: Option<String>,
 }
 
-impl Description {
-    /// Returns whether a property needs the messages that nodes send.
-    pub fn observes_messages(&self) -> bool {
-        self.properties.iter().any(|it| it.observes_messages)
-    }
+/// A class of nodes, with the keywords of its definition.
+#[derive(Debug, Deserialize)]
+pub struct GroupClass {
+    pub name: String,
+    /// Whether its nodes are replicas of the first class, and so share its size and its budget.
+    pub is_replica: bool,
+    pub exactly: Option<u32>,
+    pub at_least: Option<u32>,
+    pub faulty: Option<u32>,
+    pub correct: Option<u32>,
+    pub takes_requests: bool,
+}
+
+/// A subclass of `Invariant` or `Eventually`.
+#[derive(Debug, Deserialize)]
+pub struct InvariantClass {
+    pub name: Name,
+    pub description: String,
+    pub is_liveness: bool,
+    pub is_timed: bool,
 }
 
 /// A method with `@operation`.
@@ -120,7 +134,7 @@ pub struct Operation {
     pub unique: Option<Name>,
 }
 
-/// A subclass of `Safety` or `Liveness`.
+/// A subclass of `Safety`, `Liveness` or `SystemLiveness`.
 #[derive(Debug, Deserialize)]
 pub struct PropertyClass {
     pub name: Name,
@@ -291,7 +305,7 @@ fn declare(description: &'static Description, inherited: &Choices) -> Declaratio
         marks: Vec::from_iter(marks).leak(),
         metrics: Vec::from_iter(gauges.chain(samples)).leak(),
         operations: Some(Box::leak(Box::new(Choices { options, example: inherited.example }))),
-        has_own_outputs: description.has_own_outputs || description.observes_messages(),
+        has_own_outputs: description.has_own_outputs,
         has_disk: description.has_disk,
     }
 }

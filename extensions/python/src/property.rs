@@ -1,13 +1,14 @@
-//! The checker that runs a subclass of `Safety` or `Liveness`.
+//! The checker that runs a subclass of `Safety`, `Liveness` or `SystemLiveness`.
 
 use kernel::either::Either;
 use kernel::id::NodeId;
-use kernel::port::Port;
+use kernel::port::{Group, Port, Transmit};
 use kernel::property::{
     CheckResult, CrashKind, Description, Eventually, Ignored, Judge, Ledger, Liveness, Moment,
     ObligationStatus, Observation, Property, RunEnd, Source, Unmet, Violation, eventually,
 };
 use kernel::time::SimTime;
+use kernel::wire;
 
 use crate::channel::Failure;
 use crate::host::Unattended;
@@ -18,7 +19,7 @@ use crate::open_port::{EmptyPort, Extended, Indication};
 use crate::program::PropertyClass;
 use crate::value::{Value, to_value};
 
-/// The owner of an obligation, and the obligation's key.
+/// The owner of an obligation, which is [`NodeId::ALL`] for the system, and the obligation's key.
 type Key = (NodeId, Value);
 
 /// A result of one event, in `properties.py`.
@@ -41,7 +42,10 @@ impl Finding {
             node if node < nodes => Ok(NodeId(node)),
             _ => Err(invalid()),
         };
-        let key = |it: &mut Reader<'_>| Ok::<_, Failure>((node(it)?, it.copy()?.canonical()));
+        let key = |it: &mut Reader<'_>| {
+            let owner = it.optional(node)?.unwrap_or(NodeId::ALL);
+            Ok::<_, Failure>((owner, it.copy()?.canonical()))
+        };
         Ok(match reader.named()? {
             "checked" => Finding::Checked,
             "violated" => Finding::Violated(reader.text()?.to_owned()),
@@ -129,6 +133,7 @@ impl Instance {
         &mut self,
         ledger: &mut Ledger<Key, String>,
         event: Vec<u8>,
+        reporter: NodeId,
     ) -> Result<Option<String>, Failure> {
         let now = i64::try_from(ledger.now().at.as_nanos()).unwrap_or(i64::MAX);
         let (_, effects) = self.object.step(event, [now; 2], 1, &mut Unattended)?;
@@ -155,6 +160,9 @@ impl Instance {
                     };
                     match ledger.data_mut(&key) {
                         Some(earlier) => *earlier = message,
+                        None if owner == NodeId::ALL => {
+                            ledger.open_for_system(key, reporter, message)
+                        }
                         None => ledger.open(key, owner, source, message),
                     }
                 }
@@ -178,7 +186,7 @@ impl<P: Port> Liveness<Extended<P>> for Instance {
 
     fn start(&mut self, ledger: &mut Ledger<Key, String>) {
         let event = Writer::named("watch", 2).text(self.class.name.0).integer(self.nodes).finish();
-        let result = self.handle(ledger, event);
+        let result = self.handle(ledger, event, NodeId::ALL);
         self.start_error = result.unwrap_or_else(|failure| Some(failure.message));
     }
 
@@ -199,6 +207,9 @@ impl<P: Port> Liveness<Extended<P>> for Instance {
         };
         let call = |name, node, Message { kind, fields }: &Message| {
             (node, about(name, node, 2).text(kind.0).fields(fields).finish())
+        };
+        let sent = |node, receivers: Vec<u32>, Message { kind, fields }: &Message| {
+            (node, about("sent", node, 3).integers(&receivers).text(kind.0).fields(fields).finish())
         };
         let plain = |name, node| (node, about(name, node, 0).finish());
         let (node, event) = match *observation {
@@ -223,9 +234,17 @@ impl<P: Port> Liveness<Extended<P>> for Instance {
             Observation::Indicated(node, Either::Right(Indication::Transmission(to, message)))
                 if self.class.observes_messages =>
             {
-                let mut writer = about("sent", node, 3);
-                writer.integers(&Vec::from_iter(to.iter().map(|it| it.0)));
-                (node, writer.text(message.kind.0).fields(&message.fields).finish())
+                sent(node, Vec::from_iter(to.iter().map(|receiver| receiver.0)), message)
+            }
+            Observation::Probed(node, probe) => {
+                let Transmit { to, msg } = wire::decode::<Transmit<Message>>(&probe.bytes)
+                    .expect("a message should decode from its own encoding");
+                let receivers = match to {
+                    Group::One(receiver) => vec![receiver.0],
+                    Group::Others => (0..self.nodes).filter(|other| *other != node.0).collect(),
+                    _ => (0..self.nodes).collect(),
+                };
+                sent(node, receivers, &msg)
             }
             Observation::Crashed(node, kind) => {
                 (node, about("crashed", node, 1).flag(kind == CrashKind::Permanent).finish())
@@ -242,7 +261,7 @@ impl<P: Port> Liveness<Extended<P>> for Instance {
             Observation::Byzantine(node) => plain("byzantine", node),
             _ => return Ok(()),
         };
-        let result = self.handle(ledger, event);
+        let result = self.handle(ledger, event, observation.reporter());
         match result.unwrap_or_else(|failure| Failure { is_fatal: true, ..failure }.raise()) {
             Some(message) => Err(Violation::new(moment, &[node], message)),
             None => Ok(()),

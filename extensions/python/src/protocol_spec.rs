@@ -3,14 +3,16 @@
 use std::marker::PhantomData;
 use std::sync::Arc;
 
+use kernel::driver::ProbeSource;
 use kernel::either::Either;
+use kernel::invariant::Invariant;
+use kernel::port::Transmit;
 use kernel::port_spec::{PortSpec, PropertySpec};
 use kernel::prelude::*;
-use kernel::protocol_spec::{
-    Declarations, ExternalProgram, HostContext, Permit, Properties, Roles,
-};
+use kernel::protocol_spec::{Declarations, ExternalProgram, HostContext, Permit, Properties};
 use kernel::settings::Settings;
 use kernel::settings::metadata::{Kind, ParameterType};
+use kernel::wire;
 use serde_json::Value as Json;
 
 use crate::message::Message;
@@ -74,28 +76,11 @@ impl<P: PortSpec> ProtocolSpec for Python<P> {
     type Links = FairLoss;
 
     fn fault_assumptions(&self, nodes: u32) -> FaultAssumptions {
-        // The replicas, such as the servers, must keep their majority whichever nodes fail.
-        let PythonSettings { program, group_sizes, .. } = &*self.settings;
-        let groups = group_sizes.iter().zip(&program.description.is_replica);
-        let others: u32 =
-            groups.filter(|(_, is_replica)| !**is_replica).map(|(size, _)| size).sum();
-        FaultTolerance::majority(nodes.saturating_sub(others)).into()
+        self.settings.fault_assumptions(nodes)
     }
 
-    fn roles(&self) -> Roles {
-        let PythonSettings { program, group_sizes, nodes, .. } = &*self.settings;
-        let mut roles = Roles::default();
-        if !group_sizes.is_empty() {
-            let first = nodes - group_sizes.iter().sum::<u32>();
-            let mut start = 0;
-            for (name, size) in
-                program.description.groups.iter().zip([first].iter().chain(group_sizes))
-            {
-                roles.groups.push((name.clone(), start..start + size));
-                start += size;
-            }
-        }
-        roles
+    fn roles(&self) -> Vec<Role> {
+        self.settings.roles()
     }
 
     fn instrumentation(&self) -> Instrumentation {
@@ -143,6 +128,20 @@ impl<P: PortSpec> ProtocolSpec for Python<P> {
                 Checker::new(settings.new_object(), class, overlay.nodes())
             }));
         }
+    }
+
+    fn declared_invariants(&self) -> Vec<Invariant> {
+        let classes = self.settings.program.description.invariants.iter();
+        classes.map(|class| class.declare::<P>(Arc::clone(&self.settings))).collect()
+    }
+
+    fn declared_probes(&self) -> Vec<ProbeSource> {
+        let classes = self.settings.program.description.properties.iter();
+        let encode = |send: &Transmit<Message>| Some(wire::encode(send));
+        classes
+            .filter(|class| class.observes_messages)
+            .map(|class| ProbeSource::of_requests::<Process<P>, _>(class.name.0, encode))
+            .collect()
     }
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {

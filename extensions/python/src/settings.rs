@@ -71,6 +71,11 @@ impl PythonSettings {
             reader.skip_remaining();
             return None;
         };
+        for (class, size) in program.description.groups[1..].iter().zip(&group_sizes) {
+            if let Some(reason) = class.reject_size(*size) {
+                reader.error(ErrorKind::OutOfRange, "groups", reason, "wrong number of nodes");
+            }
+        }
         let settings = program.description.settings.iter();
         let attributes = settings
             .filter_map(|(name, default)| {

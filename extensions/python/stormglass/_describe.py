@@ -25,8 +25,9 @@ from ._components import Components, Declaration
 from ._guards import user_modules
 from ._replicas import is_replica
 from ._runtime import Blueprint, Handler, Operation, Part
+from .invariants import Eventually, Invariant
 from .node import Node, snake_case
-from .properties import Linearizability, Liveness, Property, Safety, Termination, _Routes
+from .properties import Linearizability, Liveness, Property, Safety, SystemLiveness, Termination, _Routes
 
 # Each link guarantee, with those that it implies.
 _LINKS = {
@@ -62,7 +63,8 @@ class Program:
         files = [_import(path) for path, _ in places]
         self.roots = [_find_node_class(file, *place, named) for file, place in zip(files, places)]
         properties_file = _import(properties or first_path)
-        property_classes = _find_properties(properties_file)
+        property_classes = _find_properties(properties_file, Safety, Liveness, SystemLiveness)
+        self.invariants = _find_properties(properties_file, Invariant, Eventually)
         modules = list(dict.fromkeys([*user_modules(), *files]))
         _values.register(modules)
         _values.inspects_all = _may_have_buffers(modules)
@@ -119,6 +121,14 @@ class Program:
         if len(set(groups)) < len(groups):
             raise LoadError("each group needs a class of its own")
         selected = _find_selected_classes(classes)
+        roles = [
+            {
+                "name": name,
+                "is_replica": is_replica(group, self.blueprints[0], selected),
+                **root.__stormglass_role__._asdict(),
+            }
+            for name, root, group in zip(groups, self.roots, self.blueprints)
+        ]
         return {
             "port": self.port,
             "links": _find_links(classes),
@@ -130,9 +140,9 @@ class Program:
             "defaults": _find_defaults(self.parts),
             "operations": [_describe_operation(name, it) for name, it in self.operations.items()],
             "properties": [_describe_property(name, *it) for name, it in self.properties.items()],
+            "invariants": [_describe_invariant(name, cls) for name, cls in self.invariants.items()],
             "name": self.roots[0].__name__,
-            "groups": groups,
-            "is_replica": [is_replica(group, self.blueprints[0], selected) for group in self.blueprints[1:]],
+            "groups": roles,
             "has_summary": any(it.summary is not Node.summary for it in classes),
             "has_own_outputs": bool(self.operations or self.outputs),
             "has_disk": _uses_disk(classes),
@@ -300,10 +310,10 @@ def _find_links(classes: list[type[Node]]) -> str:
     return strongest[0]
 
 
-def _find_properties(module: ModuleType) -> dict[str, type[Property]]:
-    found: dict[str, type[Property]] = {}
+def _find_properties(module: ModuleType, *bases: type) -> dict[str, Any]:
+    found = {}
     for name, value in vars(module).items():
-        is_property = _is_subclass(value, Safety, Liveness)
+        is_property = _is_subclass(value, *bases)
         if is_property and not name.startswith("_") and not value.__module__.startswith("stormglass."):
             found[snake_case(name)] = value
     return found
@@ -318,7 +328,7 @@ def _check_methods(cls: type) -> None:
         is_handler = name.startswith("on_") or name in ("start", "leave") or "_operation" in vars(method)
         if is_handler and (inspect.isgeneratorfunction(method) or inspect.isasyncgenfunction(method)):
             raise LoadError(f"`{cls.__name__}.{name}` must not use `yield`; to wait, make it `async`")
-        if inspect.iscoroutinefunction(method) and (issubclass(cls, Property) or name == "summary"):
+        if inspect.iscoroutinefunction(method) and (not issubclass(cls, Node) or name == "summary"):
             raise LoadError(f"`{cls.__name__}.{name}` must not be `async`, because it cannot wait")
 
 
@@ -562,10 +572,22 @@ def _describe_property(name: str, cls: type[Property], routes: _Routes) -> dict[
     return {
         "name": name,
         "description": _summary(cls, "A property in Python"),
-        "is_liveness": issubclass(cls, Liveness),
-        "is_cross_node": issubclass(cls, Linearizability),
+        "is_liveness": issubclass(cls, (Liveness, SystemLiveness)),
+        "is_cross_node": issubclass(cls, (Linearizability, SystemLiveness)),
         "is_timed": bool(cls.timed),
         "outputs": list(routes.handlers),
         # An output of that name keeps its handler.
         "observes_messages": hasattr(cls, "on_send") and not {"send", "Send"} & routes.handlers.keys(),
+    }
+
+
+def _describe_invariant(name: str, cls: type[Invariant | Eventually]) -> dict[str, Any]:
+    _check_methods(cls)
+    if handler := next((name for name in dir(cls) if name.startswith("on_") or name == "start"), None):
+        raise LoadError(f"`{cls.__name__}.{handler}` would never run; only `holds` does, or derive from `Safety`")
+    return {
+        "name": name,
+        "description": _summary(cls, f"`{cls.__name__}.holds`"),
+        "is_liveness": issubclass(cls, Eventually),
+        "is_timed": issubclass(cls, Invariant) and bool(cls.timed),
     }

@@ -16,6 +16,7 @@ from types import FrameType
 from typing import Any
 
 from . import _guards, _loops, _output, _state, _step, _virtual
+from ._copies import encode_node
 from ._describe import LoadError, Program
 from ._runtime import Runtime
 from ._step import Step, printable
@@ -192,6 +193,12 @@ class Host:
             observer = self.instances[key] = object.__new__(cls)
             observer._cluster, observer._routes = _Cluster(details[1]), routes
             return observer
+        if event == "inspect":
+            name, count, sizes, *_ = details
+            inspector = self.instances[key] = object.__new__(self.program.invariants[name])
+            inspector._groups = [(plan.parts[""].cls, nodes) for plan, nodes in self.program.groups(count, sizes)]
+            inspector._namespace = self.program.namespace
+            return inspector
         node, count, sizes, neighbors, incarnation, *_ = details
         runtime = self.instances[key] = Runtime(node, incarnation, self.program.groups(count, sizes))
         runtime.neighbors = neighbors
@@ -213,6 +220,8 @@ class Host:
             return printable(_state.fields(root))
         if query == "attributes":
             return encode(_state.as_value(root)).hex()
+        if query == "copy":
+            return encode_node(root)
         if query == "tasks":
             return json.dumps(_describe_tasks(instance))
         # A node without a summary shows that of a component.

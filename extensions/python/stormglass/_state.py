@@ -193,11 +193,11 @@ def as_value(value: Any, enclosing: tuple[int, ...] = ()) -> Any:
         return list(map(convert, value))
     own = attributes(value) if isinstance(value, Node) or type(value) in names else {}
     if isinstance(value, Node):
-        own = {**_class_defaults(type(value)), **own, "disk": value.disk}
+        own = {**class_defaults(type(value)), **own, "disk": value.disk}
     return SimpleNamespace(**{name: convert(it) for name, it in own.items()}) if own else f"<{type(value).__name__}>"
 
 
-def _class_defaults(cls: type) -> dict[str, Any]:
+def class_defaults(cls: type) -> dict[str, Any]:
     """Returns the public attributes that the user's classes give an instance, apart from methods and properties."""
     classes = [it for it in reversed(cls.__mro__) if not it.__module__.startswith("stormglass.")]
     public = {name: it for base in classes for name, it in vars(base).items() if not name.startswith("_")}

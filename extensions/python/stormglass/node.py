@@ -9,7 +9,7 @@ import re
 import sys
 from collections.abc import Awaitable, Callable, Coroutine, Iterable, Sequence
 from types import CoroutineType
-from typing import TYPE_CHECKING, Any, ClassVar, NoReturn, Optional, TypeVar, overload
+from typing import TYPE_CHECKING, Any, ClassVar, NamedTuple, NoReturn, Optional, TypeVar, overload
 
 from . import _step
 from ._disk import Disk
@@ -63,6 +63,16 @@ else:
         return property(getter, reject)
 
 
+class _Role(NamedTuple):
+    """The keywords of a class of nodes."""
+
+    exactly: int | None = None
+    at_least: int | None = None
+    faulty: int | None = None
+    correct: int | None = None
+    takes_requests: bool = False
+
+
 class Node:
     """One incarnation of a node. All of its state is in its attributes, and a crash loses them.
 
@@ -92,6 +102,52 @@ class Node:
     _port: ClassVar[str] = "Open"
     _indications: ClassVar[Sequence[str]] = ()
     _context: Context
+    __stormglass_role__: ClassVar[_Role] = _Role()
+
+    def __init_subclass__(
+        cls,
+        *,
+        exactly: int | None = None,
+        at_least: int | None = None,
+        faulty: int | None = None,
+        correct: int | None = None,
+        takes_requests: bool | None = None,
+        **others: Any,
+    ) -> None:
+        """Declares the role of a class, as in `class Worker(Node, at_least=1, correct=1)`.
+
+        A subclass inherits the keywords that it omits.
+
+        Args:
+            exactly: The number of its nodes.
+            at_least: The smallest number of its nodes.
+            faulty: The largest number of them that may be faulty. A node that restarts is not faulty.
+            correct: The number of them that must stay correct.
+            takes_requests: Whether these nodes accept requests. If no class says so, all do.
+            **others: The keywords of other base classes.
+        """
+        try:
+            super().__init_subclass__(**others)
+        except TypeError as error:
+            if others:
+                known = ", ".join(_Role._fields)
+                raise TypeError(f"the class `{cls.__name__}` has the keywords {[*others]} (known: {known})") from error
+            raise
+        counts = {"exactly": exactly, "at_least": at_least, "faulty": faulty, "correct": correct}
+        for name, count in counts.items():
+            if count is not None and (type(count) is not int or not 0 <= count < 2**31):
+                raise ValueError(f"`{name}` of the class `{cls.__name__}` must be a number of nodes, not {count!r}")
+        if exactly == 0:
+            raise ValueError(f"the class `{cls.__name__}` has `exactly=0`, but each class needs a node")
+        if exactly is not None and at_least is not None:
+            raise ValueError(f"the class `{cls.__name__}` can have `exactly` or `at_least`, but not both")
+        stated: dict[str, Any] = {name: count for name, count in counts.items() if count is not None}
+        if exactly is not None or at_least is not None:
+            stated.update(exactly=exactly, at_least=at_least)
+        if takes_requests is not None:
+            stated["takes_requests"] = bool(takes_requests)
+        if stated:
+            cls.__stormglass_role__ = cls.__stormglass_role__._replace(**stated)
 
     def start(self) -> Handled:
         """Initializes the attributes. It is called at the start of the run, and after each restart."""

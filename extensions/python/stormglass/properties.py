@@ -211,13 +211,17 @@ class Property:
                 type(self).__init__(self)
                 self._call(type(self).start)
         except AssertionError as error:
-            message = str(error) or f"`{traceback.extract_tb(error.__traceback__)[-1].line}` failed"
-            emit(("violated", printable(message)))
+            emit(("violated", printable(describe_assertion(error))))
         except Inconclusive as reason:
             emit(("inconclusive", printable(str(reason))))
         except Exception as error:
             vars(error)["in_property"] = type(self).__name__
             raise
+
+
+def describe_assertion(error: AssertionError) -> str:
+    """Returns the message of a failed `assert`, or else its line."""
+    return str(error) or f"`{traceback.extract_tb(error.__traceback__)[-1].line}` failed"
 
 
 def _require_no_result(method: Any, result: Any) -> None:
@@ -267,6 +271,30 @@ class Liveness(Property):
     def _check_node(self, node: int) -> None:
         if type(node) is not int or node not in self.nodes:
             raise ValueError(f"an obligation needs a node, but got {node!r}")
+
+
+class SystemLiveness(Property):
+    """Like `Liveness`, but the obligations belong to the system, so that no crash waives them.
+
+    A key identifies an obligation. It is a value that could be sent.
+    """
+
+    def require(self, key: Any, message: str | None = None) -> None:
+        """Opens an obligation. If it is already open, only the message changes.
+
+        The message is the report if the deadline passes. The obligation is waived only if the node with the current
+        request or output acts Byzantine.
+        """
+        text = f"the system did not get {key!r}" if message is None else str(message)
+        emit(("required", None, encode(key), printable(text), None, False))
+
+    def meet(self, key: Any) -> None:
+        """Meets an obligation. Does nothing if it is not open."""
+        emit(("met", None, encode(key)))
+
+    def withdraw(self, key: Any) -> None:
+        """Waives an obligation that is no longer required. Does nothing if it is not open."""
+        emit(("withdrawn", None, encode(key)))
 
 
 class Termination(Liveness):

@@ -362,8 +362,6 @@ class Simulation:
         self._statuses: list[Any] = reply["state"]
         for raw in reply["outputs"]:
             kind, value, text = (raw["indication"][name] for name in ("kind", "value", "text"))
-            if self._is_python and kind == "Transmission":
-                continue
             if self._is_python and kind == "Output":
                 kind, value = value[0], {name: self._namespace.from_json(it) for name, it in value[1]}
                 if _values.is_record_class(cls := self._namespace.find(kind)):

@@ -45,7 +45,6 @@ impl Quorums {
         FaultTolerance {
             max_faulty: self.max_faulty(nodes).min(nodes),
             rule: if self.f.is_some() { "its setting `f`" } else { "n > 3f" },
-            faultable_nodes: FaultTolerance::ANY_NODE,
         }
     }
 

@@ -140,7 +140,7 @@ impl<Q: Guarantees> CrashFixture<Q> {
                 Effect::Arm(Retransmit, duration) => self.timers[node] = Some(duration),
                 Effect::Disarm(Retransmit) => self.timers[node] = None,
                 Effect::Persist(write) => self.disk.apply(write),
-                Effect::Mark(_) | Effect::Gauge(..) | Effect::Sample(..) => (),
+                Effect::Mark(_) | Effect::Gauge(..) | Effect::Sample(..) | Effect::Probe(_) => (),
             }
         }
     }

@@ -1,6 +1,7 @@
 //! The node roles, parameters and checks that the messaging protocols share.
 
 use alloc::format;
+use alloc::vec::Vec;
 
 use base::MAX_COUNT;
 use kernel::prelude::*;
@@ -71,9 +72,16 @@ pub(super) fn fit_consumers(consumers: u32, reader: &dyn Reader) -> u32 {
     }
 }
 
-/// Returns the roles in a cluster with one broker and `consumers` consumers.
-pub(super) fn roles(consumers: u32) -> Roles {
-    Roles::new("producer").with("broker", 0..1).with("consumer", 1..consumers + 1)
+/// Returns the roles with these sizes and names, followed by the producers. If `may_fail` names a
+/// role, the nodes of all others must stay correct.
+pub(super) fn roles(sizes: &[(u32, &'static str)], may_fail: Option<&str>) -> Vec<Role> {
+    let present = sizes.iter().filter(|(count, _)| *count > 0);
+    let fixed = present.map(|(count, name)| Role::exactly(*count, *name));
+    let limit = |role: Role| match may_fail {
+        Some(name) if name != role.name() => role.numbered().faulty(0),
+        _ => role.numbered(),
+    };
+    fixed.chain([Role::at_least(0, "producer").takes_requests()]).map(limit).collect()
 }
 
 /// Converts the value of `response_size`, and reports a size above the limit.

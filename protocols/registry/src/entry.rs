@@ -43,7 +43,7 @@ pub struct RegistryEntry {
     pub required_links: LinkGuarantee,
     /// The properties of the port, followed by the invariants of the layers.
     pub properties: Vec<PropertyInfo>,
-    /// The names of the properties that are invariants over process states.
+    /// The names of the properties that inspect the states of the nodes after each event.
     pub invariants: Vec<&'static str>,
     /// The metrics of the port, followed by those of the protocol.
     pub metrics: Vec<Metric>,
@@ -136,11 +136,25 @@ impl RegistryEntry {
     fn add_layers(&mut self, invariants: &[Invariant]) {
         self.metrics.extend(self.info.metrics);
         let first = self.properties.len();
-        for Invariant { info, .. } in invariants {
-            if !self.properties[first..].contains(info) {
-                self.properties.push(*info);
-                self.invariants.push(info.name);
+        for invariant in invariants {
+            if !self.properties[first..].contains(&invariant.info) {
+                self.properties.push(invariant.info);
+                self.add_if_inspecting(invariant);
             }
+        }
+    }
+
+    fn add_if_inspecting(&mut self, invariant: &Invariant) {
+        if invariant.probe_source().is_none() {
+            self.invariants.push(invariant.info.name);
+        }
+    }
+
+    /// Adds the invariants that a configured protocol declares, and reports the names that are taken.
+    pub(super) fn declare_invariants(&mut self, invariants: &[Invariant], reader: &dyn Reader) {
+        self.declare(None, &Vec::from_iter(invariants.iter().map(|it| it.info)), reader);
+        for invariant in invariants {
+            self.add_if_inspecting(invariant);
         }
     }
 
@@ -199,6 +213,7 @@ impl RegistryEntry {
                 None => self.properties.push(*property),
             }
         }
+        self.invariants = union(&self.invariants, &later.invariants, |name| name);
         self.metrics = union(&self.metrics, &later.metrics, |it| it.name);
         self.has_disk |= later.has_disk;
         self.marks = static_union(self.marks, later.marks, |it| it.name);

@@ -1,7 +1,10 @@
 //! The settings of all versions of a protocol.
 
+use kernel::driver::ProbeSource;
+use kernel::id::NodeId;
+use kernel::invariant::Invariant;
 use kernel::port_spec::{PortSpec, PropertySpec};
-use kernel::protocol_spec::Properties;
+use kernel::protocol_spec::{Layers, Properties, ProtocolSpec};
 
 use crate::protocol_spec::RunnableSpec;
 
@@ -21,15 +24,47 @@ impl<R> Versions<R> {
     }
 }
 
+/// The checks that a protocol adds to those of its port.
+pub(crate) struct OwnChecks<P: PortSpec> {
+    /// The properties that observe the port or probes.
+    pub(crate) properties: Vec<PropertySpec<P>>,
+    /// The invariants that inspect the nodes after each event.
+    pub(crate) invariants: Vec<Invariant>,
+    /// The sources of the probes.
+    pub(crate) probes: Vec<ProbeSource>,
+}
+
 impl<R: RunnableSpec> Versions<R> {
-    /// Returns the properties that the settings add. Each comes from the last declared version that
-    /// has it, which is the one that can know the outputs of all others.
-    pub(crate) fn properties(&self) -> Vec<PropertySpec<R::Port>> {
-        let mut all = Vec::new();
-        for version in self.all[..self.declared].iter().rev() {
-            append_missing(&mut all, Properties::collect(|it| version.properties(it)));
+    /// Returns the protocol's own checks. Of several with one name, the first counts. It comes from
+    /// the last declared version that has it, which can know the outputs of all others.
+    pub(crate) fn checks(&self) -> OwnChecks<R::Port> {
+        fn of_layers<R: ProtocolSpec, P: Layers<R>>(_: fn(R, NodeId) -> P) -> Vec<Invariant> {
+            P::invariants()
         }
-        all
+        let mut checks =
+            OwnChecks { properties: Vec::new(), invariants: Vec::new(), probes: Vec::new() };
+        checks.add_invariants(of_layers(R::layers));
+        for version in self.all[..self.declared].iter().rev() {
+            append_missing(
+                &mut checks.properties,
+                Properties::collect(|it| version.properties(it)),
+            );
+            checks.add_invariants(version.declared_invariants());
+            checks.probes.extend(version.declared_probes());
+        }
+        checks
+    }
+}
+
+impl<P: PortSpec> OwnChecks<P> {
+    fn add_invariants(&mut self, invariants: Vec<Invariant>) {
+        for invariant in invariants {
+            self.probes.extend(invariant.probe_source().cloned());
+            match invariant.probed_property() {
+                Some(property) => self.properties.push(property),
+                None => self.invariants.push(invariant),
+            }
+        }
     }
 }
 

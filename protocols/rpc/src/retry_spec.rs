@@ -100,17 +100,15 @@ impl ProtocolSpec for RetryRpcSettings {
     /// Tolerates permanent crashes of clients, but not of servers. If a server crashes permanently,
     /// its pending calls and its part of the state are lost.
     fn fault_assumptions(&self, nodes: u32) -> FaultAssumptions {
-        FaultTolerance {
-            max_faulty: nodes.saturating_sub(self.servers),
-            rule: "only clients",
-            faultable_nodes: (self.servers, u32::MAX),
-        }
-        .into()
+        FaultTolerance { max_faulty: nodes.saturating_sub(self.servers), rule: "only clients" }
+            .into()
     }
 
-    /// Returns whether `node` is a client.
-    fn roles(&self) -> Roles {
-        Roles::new("client").with("server", 0..self.servers)
+    fn roles(&self) -> Vec<Role> {
+        vec![
+            Role::exactly(self.servers, "server").numbered().faulty(0),
+            Role::at_least(0, "client").numbered().takes_requests(),
+        ]
     }
 
     fn layers(self, node: NodeId) -> impl Layers<Self> {

@@ -3,7 +3,6 @@
 mod builder;
 
 use alloc::collections::BTreeMap;
-use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::fmt;
@@ -130,17 +129,6 @@ impl Graph {
         let endpoints = self.endpoints.iter();
         let callable = endpoints.filter(|it| self.services[it.service].cache_entries().is_none());
         callable.map(|it| it.name.as_str()).collect()
-    }
-
-    /// Returns the groups of nodes that scenarios can name.
-    pub(super) fn node_groups(&self) -> Vec<(String, Range<u32>)> {
-        let groups = self.services.iter().flat_map(|service| {
-            let name = service.name.as_str();
-            let autoscaler =
-                service.autoscaler.map(|it| (alloc::format!("{name}-autoscaler"), it.0..it.0 + 1));
-            [(String::from(name), service.nodes.clone())].into_iter().chain(autoscaler)
-        });
-        groups.collect()
     }
 
     /// Returns the edge of the service `caller` that leads to an endpoint, and the hosts that can

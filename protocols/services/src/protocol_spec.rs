@@ -1,6 +1,7 @@
 //! `Services` as a protocol in scenarios.
 
 use alloc::boxed::Box;
+use alloc::format;
 use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -98,7 +99,9 @@ fn build(services: &ServiceList, reader: &dyn Reader) -> SharedGraph {
         return SharedGraph(Arc::new(Builder::assign_nodes(services, reader)));
     }
     let graph = Builder::build(&[services], reader).swap_remove(0);
-    let nodes = graph.node_groups().last().map_or(0, |(_, nodes)| nodes.end);
+    let last = graph.services.last();
+    let nodes =
+        last.map_or(0, |service| service.autoscaler.map_or(service.nodes.end, |node| node.0 + 1));
     reader.has_nodes("services", nodes.into());
     SharedGraph(Arc::new(graph))
 }
@@ -209,16 +212,18 @@ impl ProtocolSpec for ServicesSettings {
         }
     }
 
-    fn roles(&self) -> Roles {
-        let servers = self.graph.services.iter().filter(|it| !it.is_client());
-        let mut roles = servers.fold(Roles::new("client"), |roles, it| {
-            roles.with("server", it.nodes.clone()).with_node("server", it.autoscaler)
-        });
-        roles.groups = self.graph.node_groups();
-        roles.kill_crashes_requesters = true;
-        let services = self.graph.services.iter();
-        roles.discovery_delays =
-            services.map(|it| (it.nodes.clone(), it.settings.discovery_delay)).collect();
+    fn roles(&self) -> Vec<Role> {
+        let as_client = |role: Role| role.takes_requests().crashing_when_killed();
+        let mut roles = Vec::new();
+        for service in &self.graph.services {
+            let name = service.name.as_str();
+            let role = Role::exactly(service.nodes.end - service.nodes.start, String::from(name))
+                .discovered_after(service.settings.discovery_delay);
+            roles.push(if service.is_client() { as_client(role) } else { role });
+            roles
+                .extend(service.autoscaler.map(|_| Role::exactly(1, format!("{name}-autoscaler"))));
+        }
+        roles.push(as_client(Role::at_least(0, "client").numbered()));
         roles
     }
 

@@ -219,6 +219,7 @@ impl Emit<Broker<FairLoss>> for BrokerEffects<'_> {
             Effect::Mark(name) => Effect::Mark(name),
             Effect::Gauge(name, value) => Effect::Gauge(name, value),
             Effect::Sample(name, value) => Effect::Sample(name, value),
+            Effect::Probe(probe) => Effect::Probe(probe),
         });
     }
 

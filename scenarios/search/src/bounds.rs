@@ -1,9 +1,11 @@
 //! The bounds with which an exploration covers a scenario, and the parts that other bounds omit.
 
+use std::collections::BTreeSet;
+
 use engine::sim::{Bounds, FaultDuration};
 use format::{FaultKind, Scenario};
 use kernel::id::NodeId;
-use kernel::protocol_spec::FaultModel;
+use kernel::protocol_spec::{FaultModel, RoleBudget};
 use kernel::summary::pluralize;
 
 /// The number of timer firings unless the user sets a bound.
@@ -50,10 +52,33 @@ fn bounds_of_model(scenario: &Scenario) -> Bounds {
     let faulty = u8::try_from(faulty).unwrap_or(u8::MAX);
     // A node that restarts is not faulty, so the model has restarts even with `faulty: 0`.
     let restarts = if stated.model == FaultModel::CrashRecovery { faulty.max(1) } else { 0 };
-    let may_fail = |node| faulty > 0 && tolerance.is_none_or(|it| it.may_fail(NodeId(node)));
-    let essential = (0..scenario.nodes.min(u64::BITS)).filter(|node| !may_fail(*node));
+    let essential = (0..scenario.nodes.min(u64::BITS)).filter(|_| faulty == 0);
     let essential_nodes = essential.fold(0, |bits, node| bits | 1 << node);
     Bounds { crashes: faulty.max(restarts), restarts, essential_nodes, ..Bounds::default() }
+}
+
+/// Returns the limits on the nodes of each role that stay down. They are raised to include the
+/// scenario's own permanent crashes.
+#[must_use]
+pub fn explored_budgets(scenario: &Scenario) -> Vec<RoleBudget> {
+    let mut fixed = BTreeSet::new();
+    let mut others = 0_u64;
+    for fault in scenario.faults.iter().filter(|fault| fault.end == FaultDuration::Forever) {
+        let FaultKind::Crash { node, .. } = &fault.kind else { continue };
+        match node.static_ranges(scenario.nodes) {
+            Some(ranges) => {
+                fixed.extend(ranges.into_iter().flat_map(|(first, last)| first..=last).map(NodeId));
+            }
+            None => others += node.size(scenario.nodes),
+        }
+    }
+    let mut budgets = scenario.protocol.roles.budgets();
+    for budget in &mut budgets {
+        let listed = u32::try_from(u64::from(budget.count(&fixed)) + others).unwrap_or(u32::MAX);
+        budget.max_faulty = budget.max_faulty.max(listed);
+    }
+    budgets.retain(|budget| budget.max_faulty < budget.size());
+    budgets
 }
 
 /// Returns the parts of a stated `fault_model` that an exploration with these bounds omits.

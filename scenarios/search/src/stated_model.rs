@@ -102,9 +102,8 @@ pub(crate) fn exceeds_stated_model(search: Search<'_>, saved: &Scenario, run: &R
     };
     let mut excluded = node_failures(saved, run);
     excluded.retain(|it| !is_allowed(it));
-    let tolerance = saved.fault_assumptions().tolerance;
     let faulty = run.faulty_nodes.len();
-    let has_too_many = tolerance.is_some_and(|it| faulty > it.max_faulty as usize);
+    let has_too_many = !saved.fault_assumptions().tolerates(&run.faulty_nodes);
     if excluded.is_empty() && !has_too_many {
         return false;
     }
@@ -133,6 +132,7 @@ pub(crate) fn doubted_model(base: &Scenario, failure: &Failure) -> Option<String
     let mut families = base.faults.iter().map(|it| it.kind.family(it.end));
     let has_own_crash = families.any(|it| it == Some(FaultFamily::Crashes));
     let is_unlimited = !base.protocol.entry.is_builtin
+        && base.protocol.roles.budgets().is_empty()
         && base.stated_fault_model.is_none_or(|it| it.max_faulty.is_none());
     (is_unlimited
         && !has_own_crash

@@ -18,6 +18,7 @@ use crate::property::{
     PropertyInfo, PropertyKind, RunEnd, Sample, Source, Violation, leads_to,
 };
 use crate::settings::metadata::ParameterType;
+use crate::text::Text;
 use InterfaceOutput::{Notification, Response};
 
 /// The port of a protocol with the requests `R` and the outputs `O`.
@@ -151,6 +152,10 @@ impl<R: Payload + ParameterType + Send + Sync, O: Payload> PortSpec for Interfac
 
     fn request(operation: R) -> R {
         operation
+    }
+
+    fn payload(request: &mut R) -> Option<&mut Text> {
+        request.unique_text()
     }
 
     fn is_result(indication: &InterfaceOutput<R, O>) -> bool {

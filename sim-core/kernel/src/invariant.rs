@@ -53,9 +53,14 @@ use std::borrow::Cow;
 use std::rc::Rc;
 
 use super::canonical::StableHasher;
+use super::driver::ProbeSource;
+use super::either::Never;
 use super::id::NodeId;
-use super::property::{PropertyInfo, PropertyKind};
+use super::port::Port;
+use super::port_spec::PropertySpec;
+use super::property::{Adapted, PropertyInfo, PropertyKind};
 use super::protocol::Protocol;
+use super::time::LocalTime;
 use crate::protocol::StateSummary;
 
 /// A read-only view of the layer `P` on one node, passed to invariants.
@@ -63,16 +68,49 @@ use crate::protocol::StateSummary;
 pub struct NodeView<'a, P: Protocol> {
     /// The ID of the node.
     pub node: NodeId,
-    is_up: bool,
+    status: NodeStatus,
     pub(crate) state: &'a P,
     disk: &'a P::Disk,
 }
 
 impl<'a, P: Protocol> NodeView<'a, P> {
-    /// Returns the layer's volatile state, or `None` if the node is down.
+    /// Returns the layer's volatile state, or `None` if the node is down or has acted Byzantine.
     #[must_use]
     pub fn state(&self) -> Option<&'a P> {
-        self.is_up.then_some(self.state)
+        self.status.has_state().then_some(self.state)
+    }
+
+    /// Returns whether the node has acted Byzantine, so that its disk means nothing.
+    #[must_use]
+    pub const fn is_byzantine(&self) -> bool {
+        self.status.is_byzantine
+    }
+
+    /// Returns the current reading of the node's wall clock.
+    ///
+    /// # Panics
+    /// Panics unless the invariant is [timed](Invariant::timed).
+    #[must_use]
+    #[track_caller]
+    pub fn now(&self) -> LocalTime {
+        self.clocks().wall
+    }
+
+    /// Returns the current reading of the node's monotonic clock.
+    ///
+    /// # Panics
+    /// Panics unless the invariant is [timed](Invariant::timed).
+    #[must_use]
+    #[track_caller]
+    pub fn monotonic(&self) -> LocalTime {
+        self.clocks().monotonic
+    }
+
+    #[track_caller]
+    fn clocks(&self) -> Clocks {
+        self.status
+            .clocks
+            .expect("an invariant that reads a clock must be declared with `.timed()`")
     }
 
     /// Returns the layer's durable state, which is available even while the node is down.
@@ -96,7 +134,8 @@ pub struct Invariant {
 /// The result of checking an invariant. The error is a short description of the violation.
 pub type InvariantResult = Result<(), String>;
 
-type GlobalPredicate = dyn Fn(&[NodeLayer<'_>]) -> InvariantResult;
+/// Receives the layers, and whether the invariant may read their clocks.
+type GlobalPredicate = dyn Fn(&[NodeLayer<'_>], bool) -> InvariantResult;
 type BinaryPredicate = dyn Fn(&dyn Any, &dyn Any) -> InvariantResult;
 /// Stores a value in the slot, and reuses its allocation.
 type Projection = dyn Fn(&dyn Any, &mut Box<dyn Any>);
@@ -112,6 +151,17 @@ enum Predicate {
     /// A projection of one node's state before an event, and a predicate over that value and the
     /// state after the event.
     Step(Rc<Projection>, Rc<BinaryPredicate>),
+    /// A property that observes the probes of this source, like the outputs of a port.
+    Probed(ProbeSource, Rc<PropertySpec<AnyPort>>),
+}
+
+/// A port that shows only that a node has received a request.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(crate) struct AnyPort;
+
+impl Port for AnyPort {
+    type Request = u8;
+    type Indication = Never;
 }
 
 /// The methods of a [`Protocol`] that describe its state.
@@ -167,6 +217,13 @@ impl<'a> LayerRef<'a> {
         self.type_id
     }
 
+    /// Returns the layer, for its [probes](crate::driver::Probes).
+    #[must_use]
+    #[doc(hidden)] // For the engine.
+    pub const fn as_any(&self) -> &'a dyn Any {
+        self.state
+    }
+
     /// Returns the layer's state, without its stable storage.
     #[must_use]
     pub const fn state(&self) -> &'a dyn core::fmt::Debug {
@@ -212,8 +269,35 @@ impl<'a> LayerRef<'a> {
 #[doc(hidden)] // For the engine.
 pub struct NodeLayer<'a> {
     pub node: NodeId,
-    pub is_up: bool,
+    pub status: NodeStatus,
     pub layer: LayerRef<'a>,
+}
+
+/// The facts about a node that its layers do not have.
+#[derive(Clone, Copy, Debug)]
+#[doc(hidden)] // For the engine.
+pub struct NodeStatus {
+    pub is_up: bool,
+    pub is_byzantine: bool,
+    /// The readings of its clocks, if an invariant needs them.
+    pub clocks: Option<Clocks>,
+}
+
+impl NodeStatus {
+    /// The status of a correct node that is running.
+    pub const UP: NodeStatus = NodeStatus { is_up: true, is_byzantine: false, clocks: None };
+
+    const fn has_state(self) -> bool {
+        self.is_up && !self.is_byzantine
+    }
+}
+
+/// The readings of a node's clocks.
+#[derive(Clone, Copy, Debug)]
+#[doc(hidden)] // For the engine.
+pub struct Clocks {
+    pub wall: LocalTime,
+    pub monotonic: LocalTime,
 }
 
 impl Invariant {
@@ -224,11 +308,12 @@ impl Invariant {
         description: &'static str,
         rule: impl Fn(&[NodeView<'_, P>]) -> InvariantResult + 'static,
     ) -> Invariant {
-        let rule = move |all_layers: &[NodeLayer<'_>]| {
+        let rule = move |all_layers: &[NodeLayer<'_>], is_timed: bool| {
             let views = all_layers.iter().filter_map(|entry| {
+                let clocks = entry.status.clocks.filter(|_| is_timed);
                 Some(NodeView {
                     node: entry.node,
-                    is_up: entry.is_up,
+                    status: NodeStatus { clocks, ..entry.status },
                     state: entry.layer.state.downcast_ref()?,
                     disk: entry.layer.disk.downcast_ref()?,
                 })
@@ -277,13 +362,18 @@ impl Invariant {
     /// field that the rule reads. A debug build panics if a skipped evaluation would have failed.
     ///
     /// # Panics
-    /// Panics if the invariant is about another layer than `P`.
+    /// Panics if the invariant is about another layer than `P`, or is [timed](Invariant::timed).
     #[must_use]
     pub fn reading<P: Protocol, const N: usize>(
         mut self,
         inputs: impl Fn(&P, &P::Disk) -> [u64; N] + 'static,
     ) -> Invariant {
         assert!(self.layer == TypeId::of::<P>(), "`{}` is about another layer", self.info.name);
+        assert!(
+            !self.info.reads_clocks,
+            "`{}` is timed, so it cannot use `reading`",
+            self.info.name
+        );
         self.inputs = Some(Rc::new(move |layer, hasher| {
             if let (Some(state), Some(disk)) =
                 (layer.state.downcast_ref(), layer.disk.downcast_ref())
@@ -292,6 +382,54 @@ impl Invariant {
             }
         }));
         self
+    }
+
+    /// Lets a global invariant read the [clocks](NodeView::monotonic) of the nodes. It is still
+    /// evaluated only at events. `explore` and runs over UDP skip it.
+    ///
+    /// # Panics
+    /// Panics unless the invariant is global, or if it uses [`Invariant::reading`].
+    #[must_use]
+    pub fn timed(mut self) -> Invariant {
+        let name = self.info.name;
+        assert!(
+            matches!(self.predicate, Predicate::Global(_)),
+            "`{name}` must be global to be timed"
+        );
+        assert!(self.inputs.is_none(), "`{name}` uses `reading`, so it cannot be timed");
+        self.info.reads_clocks = true;
+        self
+    }
+
+    pub(crate) fn probed<P: Protocol>(
+        source: ProbeSource,
+        property: PropertySpec<AnyPort>,
+    ) -> Invariant {
+        Invariant {
+            info: property.info,
+            layer: TypeId::of::<P>(),
+            predicate: Predicate::Probed(source, Rc::new(property)),
+            inputs: None,
+        }
+    }
+
+    /// Returns the source of the probes, if a checker of the port decides this invariant.
+    #[doc(hidden)] // For the registry.
+    pub const fn probe_source(&self) -> Option<&ProbeSource> {
+        match &self.predicate {
+            Predicate::Probed(source, _) => Some(source),
+            _ => None,
+        }
+    }
+
+    /// Returns that checker, for any port.
+    #[doc(hidden)] // For the registry.
+    pub fn probed_property<Q: Port>(&self) -> Option<PropertySpec<Q>> {
+        let Predicate::Probed(_, property) = &self.predicate else { return None };
+        let property = Rc::clone(property);
+        Some(PropertySpec::new(self.info, move |overlay| {
+            Adapted::<Q, AnyPort>::new((property.checker)(overlay), |_| Some(&0), |_| None)
+        }))
     }
 
     fn new<P: Protocol>(
@@ -337,7 +475,7 @@ impl Invariant {
         let inputs = self.inputs.as_ref()?;
         let mut hasher = StableHasher::default();
         for entry in layers.iter().filter(|it| self.applies_to(it.layer)) {
-            hasher.write_word(entry.is_up.into());
+            hasher.write_word(entry.status.has_state().into());
             inputs(&entry.layer, &mut hasher);
         }
         Some(hasher.finish())
@@ -370,7 +508,7 @@ impl Invariant {
             Predicate::Global(rule) => {
                 let mut remaining = self.matching_layers(all_layers);
                 if remaining.is_sorted_by(|left, next| left.node < next.node) {
-                    return rule(&remaining);
+                    return rule(&remaining, self.info.reads_clocks);
                 }
                 loop {
                     // Check the first instance on each node, then the second, and so on.
@@ -382,7 +520,7 @@ impl Invariant {
                             .is_some_and(|last: &NodeLayer<'_>| last.node == entry.node);
                         if is_repeat { &mut others } else { &mut first }.push(entry);
                     }
-                    let outcome = rule(&first);
+                    let outcome = rule(&first, self.info.reads_clocks);
                     if outcome.is_err() || others.is_empty() {
                         return outcome;
                     }
@@ -405,7 +543,8 @@ impl Invariant {
                     let a = &layers[left.min(right)];
                     let b = &layers[left.max(right)];
                     let is_other_instance = has_repeats && instance(left) != instance(right);
-                    if a.node == b.node || !a.is_up || !b.is_up || is_other_instance {
+                    let have_states = a.status.has_state() && b.status.has_state();
+                    if a.node == b.node || !have_states || is_other_instance {
                         continue;
                     }
                     if let Err(message) = rule(a.layer.state, b.layer.state) {
@@ -414,7 +553,7 @@ impl Invariant {
                 }
                 Ok(())
             }
-            Predicate::Step(..) => Ok(()),
+            Predicate::Step(..) | Predicate::Probed(..) => Ok(()),
         }
     }
 

@@ -27,6 +27,7 @@ pub mod overlay;
 mod permit;
 pub mod port;
 pub mod port_spec;
+mod probed;
 pub mod property;
 pub mod protocol;
 pub mod protocol_spec;
@@ -80,7 +81,7 @@ pub mod prelude {
     pub use super::protocol::{Effect, Effects, Emit, Event, NetworkStack, Protocol};
     pub use super::protocol_spec::{
         FaultAssumptions, FaultFamily, FaultModel, FaultTolerance, Hosting, Instrumentation,
-        Layers, MessageComplexity, MessageCost, ProtocolInfo, ProtocolSpec, Roles, Template,
+        Layers, MessageComplexity, MessageCost, ProtocolInfo, ProtocolSpec, Role, Template,
     };
     pub use super::random::Probability;
     pub use super::roles::EitherPort;

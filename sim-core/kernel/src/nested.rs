@@ -102,6 +102,7 @@ impl<P: Protocol> Effect<P> {
             Effect::Mark(name) => Effect::Mark(name),
             Effect::Gauge(name, value) => Effect::Gauge(name, value),
             Effect::Sample(name, value) => Effect::Sample(name, value),
+            Effect::Probe(probe) => Effect::Probe(probe),
         }
     }
 }

@@ -164,6 +164,9 @@ pub enum Correlation {
     Started(u64),
     /// The node's oldest outstanding request with this ID has succeeded or failed.
     Finished(u64),
+    /// All of the node's outstanding requests with this ID have ended, because it serves them
+    /// together.
+    FinishedAll(u64),
     /// No single indication completes this request, so a client cannot wait for it.
     Unsupported,
 }

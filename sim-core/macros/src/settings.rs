@@ -1,7 +1,8 @@
 //! The expansion of `#[derive(Settings)]`.
 
 use proc_macro2::{Delimiter, Ident, TokenStream, TokenTree};
-use quote::{ToTokens, quote};
+use quote::{ToTokens, quote, quote_spanned};
+use syn::spanned::Spanned;
 use syn::{Attribute, Data, DataEnum, DeriveInput, Error, Field, Fields, LitStr, Result};
 
 const TYPE_KEYS: &[&str] = &["validate", "context", "example", "expect_duplicates"];
@@ -22,6 +23,7 @@ const FIELD_KEYS: &[&str] = &[
     "when",
     "otherwise",
     "fields",
+    "unique",
 ];
 
 pub(crate) fn expand(input: &DeriveInput) -> Result<TokenStream> {
@@ -47,6 +49,11 @@ pub(crate) fn expand(input: &DeriveInput) -> Result<TokenStream> {
 
 fn expand_struct(input: &DeriveInput, fields: &Fields, options: &Options) -> Result<TokenStream> {
     let name = &input.ident;
+    if let Some(field) = unique_field(fields)? {
+        let message =
+            "`unique` applies only to a field of a request, which is a variant of an enum";
+        return Err(Error::new_spanned(&field.ident, message));
+    }
     let marks = marks(&input.attrs)?;
     let indices = 0..marks.len();
     let mut body = read_fields(&quote!(#name), fields)?;
@@ -98,6 +105,7 @@ fn expand_enum(name: &Ident, data: &DataEnum, options: &Options) -> Result<Token
     let mut keywords = Vec::new();
     let mut descriptions = Vec::new();
     let mut values = Vec::new();
+    let mut unique_arms = Vec::new();
     for variant in &data.variants {
         let ident = &variant.ident;
         let options = Options::parse(&variant.attrs, "setting", VARIANT_KEYS)?;
@@ -106,7 +114,20 @@ fn expand_enum(name: &Ident, data: &DataEnum, options: &Options) -> Result<Token
         let value = read_fields(&quote!(#name::#ident), &variant.fields)?;
         let omit_names = options.get("omit_names").map(|_| quote!(reader.omit_names();));
         values.push(quote!({ #omit_names #value }));
+        if let Some(Field { ident: field, ty, .. }) = unique_field(&variant.fields)? {
+            // The compiler then points to the type if it is not `Text`.
+            unique_arms
+                .push(quote_spanned!(ty.span()=> #name::#ident { #field, .. } => Some(#field),));
+        }
     }
+    let unique_text = (!unique_arms.is_empty()).then(|| {
+        quote! {
+            fn unique_text(&mut self) -> Option<&mut kernel::text::Text> {
+                #[allow(unreachable_patterns)]
+                match self { #(#unique_arms)* _ => None }
+            }
+        }
+    });
     let example = optional(options.get("example"));
     let choices = quote!(&__metadata::Choices { options: &[#((#keywords, #descriptions)),*], example: #example });
     let (kind, from_value) = if data.variants.iter().all(|variant| variant.fields.is_empty()) {
@@ -127,8 +148,23 @@ fn expand_enum(name: &Ident, data: &DataEnum, options: &Options) -> Result<Token
             const KIND: __metadata::Kind<'static> = __metadata::Kind::#kind;
 
             fn from_value(value: __metadata::Value) -> Self { #from_value }
+
+            #unique_text
         }
     })
+}
+
+/// Returns the field with `#[setting(unique)]`, of which there can be one.
+fn unique_field(fields: &Fields) -> Result<Option<&Field>> {
+    let mut found = None;
+    for field in fields {
+        let options = Options::parse(&field.attrs, "setting", FIELD_KEYS)?;
+        if options.get("unique").is_some() && (found.is_some() || field.ident.is_none()) {
+            return Err(Error::new_spanned(field, "only one named field can be `unique`"));
+        }
+        found = found.or(options.get("unique").map(|_| field));
+    }
+    Ok(found)
 }
 
 /// Returns an expression that reads the fields in order and passes them to `constructor`. Each

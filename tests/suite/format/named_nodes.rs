@@ -65,15 +65,13 @@ impl ProtocolSpec for Services {
     type Port = Calls;
     type Links = FairLoss;
 
-    fn roles(&self) -> Roles {
-        let mut end = 0;
+    fn roles(&self) -> Vec<Role> {
         let group = |(name, service): &(SpannedText, Service)| {
-            end += service.replicas;
-            (name.as_str().to_owned(), end - service.replicas..end)
+            let role = Role::exactly(service.replicas, name.as_str().to_owned());
+            if name.as_str() == "db" { role } else { role.takes_requests() }
         };
-        let mut roles = Roles::new("client").with("server", 3..4);
-        roles.groups = self.services.0.iter().map(group).collect();
-        roles
+        let clients = Role::at_least(0, "client").numbered().takes_requests();
+        self.services.0.iter().map(group).chain([clients]).collect()
     }
 
     fn instrumentation(&self) -> Instrumentation {

@@ -145,6 +145,8 @@ fn library_covers_every_format_feature() {
     }
     // Only real servers have files, and the library starts no programs.
     used.entry("scenario.faults").or_default().extend(["CorruptFile".to_owned()]);
+    // `Own` marks a user's attacker, and the library has only built-in protocols.
+    used.entry("scenario.faults.Byzantine.behavior").or_default().extend(["Own".to_owned()]);
     let docs = describe(builtin_registry().entries());
     let mut missing = Vec::new();
     for (path, keywords) in &used {

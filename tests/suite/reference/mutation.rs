@@ -46,9 +46,10 @@ pub fn is_possible(observations: &[RecordedObservation]) -> bool {
     observations.is_sorted_by_key(|it| it.moment.at)
         && observations.iter().enumerate().all(|(index, recorded)| match recorded.observation {
             EncodedObservation::WindowStart(_) => true,
-            Requested(node, _) | Indicated(node, _) | AlternativeRequest(node) => {
-                !down.contains_key(&node)
-            }
+            Requested(node, _)
+            | Indicated(node, _)
+            | Probed(node, _)
+            | AlternativeRequest(node) => !down.contains_key(&node),
             EncodedObservation::Inventing(node) => byzantine.contains(&node),
             Byzantine(node) => !down.contains_key(&node) && byzantine.insert(node),
             Omitted(node) => !down.contains_key(&node) && omitting.insert(node),

@@ -467,7 +467,7 @@ fn fault_tolerance_warning(
          {ONE_MULTICAST}, faults: [{faults}], stop: (at: \"5s\"), {extra_fields})"
     ));
     let warning = run.too_many_faulty?;
-    Some((warning.faulty, warning.tolerance.max_faulty))
+    Some((warning.faulty, warning.tolerated))
 }
 
 /// A protocol guarantees nothing if more nodes fail than it tolerates. The runner warns about this

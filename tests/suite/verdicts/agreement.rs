@@ -6,7 +6,7 @@ use std::fmt::Write;
 use run::AssertionResult;
 
 use super::assertion::Port;
-use super::generator::{Case, generate, generate_repetitions};
+use super::generator::{Case, generate, generate_repetitions, generate_rumors};
 use super::reference::{Abstention, History, Outcome, Verdict, decide, has_step_while_down};
 use crate::golden::run_unexplained;
 
@@ -167,6 +167,10 @@ fn checkers_of_repeating_links_agree_with_the_reference(runs: u64) {
     compare(generate_repetitions, runs);
 }
 
+fn checkers_of_a_users_protocol_agree_with_the_reference(runs: u64) {
+    compare(generate_rumors, runs);
+}
+
 #[expect(clippy::print_stderr, reason = "the counts are printed for use with --nocapture")]
 fn compare(generate: fn(u64) -> Case, runs: u64) {
     let mut comparison = Comparison::default();
@@ -189,3 +193,4 @@ fn compare(generate: fn(u64) -> Case, runs: u64) {
 
 in_both_tiers!(checkers_agree_with_the_reference, 200, 20_000);
 in_both_tiers!(checkers_of_repeating_links_agree_with_the_reference, 100, 3_000);
+in_both_tiers!(checkers_of_a_users_protocol_agree_with_the_reference, 400, 5_000);

@@ -14,6 +14,8 @@ pub enum Port {
     Detector,
     Consensus,
     AtomicCommit,
+    /// The port of a user's protocol.
+    Rumors,
 }
 
 /// An assertion without its scope.

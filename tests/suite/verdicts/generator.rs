@@ -12,8 +12,10 @@ use kernel::time::SimDuration;
 use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
+use stormglass::Registry;
 
 use super::assertion::{Assertion, Claim, Port, Scope};
+use super::rumors::Rumors;
 
 /// A generated scenario.
 pub struct Case {
@@ -143,6 +145,14 @@ const ATOMIC_COMMIT: Family = Family {
     liveness: &["termination"],
 };
 
+const RUMORS: Family = Family {
+    port: Port::Rumors,
+    protocols: &["Rumors"],
+    links: &[""],
+    safety: &[],
+    liveness: &["heard", "rested"],
+};
+
 /// The families, each repeated according to its share of the scenarios.
 const FAMILIES: [&Family; 13] = [
     &LINKS,
@@ -200,6 +210,11 @@ pub fn generate_repetitions(seed: u64) -> Case {
     generate_in(&REPEATING_LINKS, ChaCha8Rng::seed_from_u64(seed), seed)
 }
 
+/// Returns the scenario with the given number that runs a user's protocol.
+pub fn generate_rumors(seed: u64) -> Case {
+    generate_in(&RUMORS, ChaCha8Rng::seed_from_u64(seed), seed)
+}
+
 fn generate_in(family: &'static Family, mut rng: ChaCha8Rng, seed: u64) -> Case {
     let nodes = rng.random_range(3..=5);
     let crashing = 0..nodes - u32::from(rng.random_ratio(1, 6));
@@ -245,7 +260,10 @@ impl Generator {
              workload: [{workload}],\n    faults: [{faults}],\n    expect: [{expect}],\n    \
              stop: (at: {stop}, when: {when}),\n)\n"
         );
-        let scenario = run::testing::parse(builtin_registry(), &text);
+        let scenario = match self.family.port {
+            Port::Rumors => run::testing::parse(&Registry::new().with::<Rumors>(), &text),
+            _ => run::testing::parse(builtin_registry(), &text),
+        };
         Case { port: self.family.port, text, scenario, assertions }
     }
 
@@ -318,6 +336,7 @@ impl Generator {
                 Port::Consensus => format!("Propose(\"m{index}\")"),
                 Port::AtomicCommit if self.rng.random_ratio(1, 10) => "Propose(Abort)".to_owned(),
                 Port::AtomicCommit => "Propose(Commit)".to_owned(),
+                Port::Rumors => format!("Spread(rumor: {index})"),
                 Port::Rpc | Port::Detector => "Call(Add(1))".to_owned(),
             };
             format!("(at: {}, node: {node}, do: {operation})", self.time(1..latest))
@@ -441,6 +460,7 @@ impl Generator {
             matches!(claim, Claim::Always(name) if !SEVERAL_OWNERS.contains(name));
         let node = self.node();
         match self.rng.random_range(0..10) {
+            _ if claim.name() == "heard" => Scope::All,
             0 => Scope::Nodes(vec![NodeId(node)]),
             1 => Scope::Nodes((0..self.nodes).filter(|it| *it != node).map(NodeId).collect()),
             2 if allows_percentage => Scope::Percent(self.choose(&[60, 75])),
@@ -460,7 +480,7 @@ impl Generator {
             Port::Multicast => vec![outputs, Claim::MaxLatency("delivery_latency", self.limit())],
             Port::Consensus => vec![outputs],
             Port::Rpc => vec![Claim::MaxLatency("call_latency", self.limit())],
-            Port::Link | Port::Detector | Port::AtomicCommit => Vec::new(),
+            Port::Link | Port::Detector | Port::AtomicCommit | Port::Rumors => Vec::new(),
         };
         assertions.extend(unscoped.into_iter().map(|claim| Assertion { claim, scope: Scope::All }));
         assertions

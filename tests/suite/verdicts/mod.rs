@@ -14,3 +14,4 @@ mod ends;
 pub mod generator;
 mod invariants;
 mod reference;
+pub mod rumors;

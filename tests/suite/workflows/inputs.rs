@@ -293,8 +293,9 @@ fn has_short_timeout(scenario: &Scenario) -> bool {
 /// only in a search.
 fn crashes_needed_node(scenario: &Scenario, fault: &FaultSpec) -> bool {
     let FaultKind::Crash { node: NodeSet::One(node), .. } = fault.kind else { return false };
-    let range = scenario.fault_assumptions().tolerance.map(|it| it.faultable_nodes);
-    fault.end == FaultDuration::Forever && range.is_some_and(|it| !(it.0..=it.1).contains(&node))
+    let budgets = scenario.fault_assumptions().budgets;
+    fault.end == FaultDuration::Forever
+        && budgets.iter().any(|budget| budget.is_exceeded_by(&[kernel::id::NodeId(node)].into()))
 }
 
 /// Returns whether a fault crashes the only node with some kind of request. The run may then

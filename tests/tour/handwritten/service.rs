@@ -76,8 +76,6 @@ impl Protocol for Process {
 pub struct Journal {
     #[setting(flatten)]
     options: Options,
-    #[setting(value = reader.nodes())]
-    nodes: u32,
 }
 
 impl ProtocolSpec for Journal {
@@ -90,10 +88,8 @@ impl ProtocolSpec for Journal {
         Process { timeout, deduplicate, ..Process::default() }
     }
 
-    fn roles(&self) -> Roles {
-        let mut roles = Roles::new("client").with("server", 0..1);
-        roles.groups = vec![("server".to_owned(), 0..1), ("client".to_owned(), 1..self.nodes)];
-        roles
+    fn roles(&self) -> Vec<Role> {
+        vec![Role::exactly(1, "server"), Role::at_least(1, "client").takes_requests()]
     }
 
     fn fault_assumptions(&self, _: u32) -> FaultAssumptions {

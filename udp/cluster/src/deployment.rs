@@ -148,9 +148,9 @@ impl Deployment<'_> {
         let mut name = (*protocol_name).to_owned();
         // Such a protocol has the name of its first class. Each further class is a group.
         if let Some(first_class) = &protocol.instrumentation.display_name {
-            let mut groups = protocol.roles.groups.iter().skip(1);
+            let mut groups = protocol.roles.named().skip(1);
             let group = groups.find(|(_, nodes)| nodes.contains(&self.first_node.0));
-            name += &format!("({})", group.map_or(first_class, |(class, _)| class));
+            name += &format!("({})", group.map_or(first_class.as_str(), |(class, _)| class));
         }
         let nodes = self.scenario.nodes;
         let protocol_text = &self.scenario.protocol_text;

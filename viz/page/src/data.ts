@@ -22,7 +22,7 @@ export interface Result {
   stop_reason: string;
   properties: AssertionResult[];
   /** The assertions whose `where` condition is false. */
-  skipped: { expect: string; condition: string }[];
+  skipped: { expect: string; condition: string; reason?: string }[];
   /** `fired` is the number of effects, such as crashes or dropped messages. */
   faults: { id: string; description: string; fired: number; line: number | null }[];
   /** `event` is the ID of the last event before the panic. */

@@ -331,9 +331,10 @@ function renderAssertions(
   for (const [index, assertion] of result.properties.entries()) {
     if (assertion !== explained) list.append(renderAssertion(assertion, index, actions));
   }
-  for (const { expect, condition } of result.skipped) {
+  for (const { expect, condition, reason } of result.skipped) {
     const sign = el("span", { class: "sign", "aria-hidden": true }, "–");
-    const text = el("span", {}, expect, el("small", {}, `skipped: where ${condition}`));
+    const detail = `skipped: ${reason ?? `where ${condition}`}`;
+    const text = el("span", {}, expect, el("small", {}, detail));
     list.append(el("li", {}, el("div", {}, sign, text)));
   }
   if (!list.hasChildNodes()) return [];

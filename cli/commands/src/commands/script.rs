@@ -354,11 +354,13 @@ impl RequestTracker {
 
     /// Removes the request to which an indication responds, and returns its number.
     fn on_indication(&mut self, node: NodeId, correlation: Option<Correlation>) -> Option<usize> {
-        let Some(Correlation::Finished(id)) = correlation else {
-            return None;
+        let (id, count) = match correlation? {
+            Correlation::Finished(id) => (id, 1),
+            Correlation::FinishedAll(id) => (id, usize::MAX),
+            Correlation::Started(_) | Correlation::Unsupported => return None,
         };
-        let index = self.outstanding.iter().position(|it| it.node == node && it.id == id)?;
-        self.outstanding.remove(index).number
+        let ended = self.outstanding.extract_if(.., |it| it.node == node && it.id == id);
+        Vec::from_iter(ended.take(count)).first()?.number
     }
 
     /// Discards the requests to the earlier incarnations of a node.

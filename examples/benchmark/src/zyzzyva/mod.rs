@@ -66,11 +66,7 @@ impl ProtocolSpec for Zyzzyva {
     type Links = Authenticated;
 
     fn fault_assumptions(&self, _: u32) -> FaultAssumptions {
-        FaultAssumptions::from(FaultTolerance {
-            max_faulty: MAX_FAULTY,
-            rule: "n > 3f",
-            faultable_nodes: FaultTolerance::ANY_NODE,
-        })
+        FaultAssumptions::from(FaultTolerance { max_faulty: MAX_FAULTY, rule: "n > 3f" })
     }
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {

@@ -132,10 +132,11 @@ impl ProtocolSpec for MaelstromSettings {
             )
     }
 
-    fn roles(&self) -> Roles {
-        let mut roles = Roles::new("server").with_node("services", NodeId(self.servers));
-        roles.fault_exempt = Some(NodeId(self.servers));
-        roles
+    fn roles(&self) -> Vec<Role> {
+        vec![
+            Role::exactly(self.servers, "server").numbered().takes_requests(),
+            Role::exactly(1, "services").numbered().exempt_from_faults(),
+        ]
     }
 
     fn hosting(&self) -> Hosting {
@@ -153,9 +154,9 @@ impl ProtocolSpec for MaelstromSettings {
 }
 
 /// A node of the protocol `Maelstrom`.
-pub struct MaelstromNode(Role);
+pub struct MaelstromNode(Part);
 
-enum Role {
+enum Part {
     Server(Box<Server>),
     Services(Services),
 }
@@ -166,17 +167,17 @@ impl StateMachine for MaelstromNode {
     type Timer = Timer;
 
     fn start(settings: &MaelstromSettings, cx: &Context<Self>) -> Self {
-        MaelstromNode(if settings.roles().accepts_requests(cx.me()) {
-            Role::Server(Box::new(Server::start(settings, cx)))
+        MaelstromNode(if cx.me().0 < settings.servers {
+            Part::Server(Box::new(Server::start(settings, cx)))
         } else {
-            Role::Services(Services::default())
+            Part::Services(Services::default())
         })
     }
 
     fn on_message(&mut self, from: NodeId, message: Message, cx: &Context<Self>) {
         match &mut self.0 {
-            Role::Server(server) => server.on_message(&message, cx),
-            Role::Services(services) => {
+            Part::Server(server) => server.on_message(&message, cx),
+            Part::Services(services) => {
                 let mut pick = |count| cx.pick("service", count);
                 if let Some(response) = services.respond(from, &message, cx.elapsed(), &mut pick) {
                     response.send(from, cx);
@@ -186,25 +187,25 @@ impl StateMachine for MaelstromNode {
     }
 
     fn on_request(&mut self, request: Request, cx: &Context<Self>) {
-        if let Role::Server(server) = &mut self.0 {
+        if let Part::Server(server) = &mut self.0 {
             server.on_request(request, cx);
         }
     }
 
     fn on_timer(&mut self, timer: Timer, cx: &Context<Self>) {
-        if let Role::Server(server) = &mut self.0 {
+        if let Part::Server(server) = &mut self.0 {
             server.on_timer(&timer, cx);
         }
     }
 
     fn on_tick(&mut self, _: &Context<Self>) {
-        if let Role::Server(server) = &mut self.0 {
+        if let Part::Server(server) = &mut self.0 {
             server.on_tick();
         }
     }
 
     fn poll(&mut self, cx: &Context<Self>) {
-        if let Role::Server(server) = &mut self.0 {
+        if let Part::Server(server) = &mut self.0 {
             server.poll(cx);
         }
     }

@@ -267,10 +267,11 @@ impl ProtocolSpec for ServersSettings {
         FaultAssumptions::default().exclude(FaultFamily::Crashes, reason)
     }
 
-    fn roles(&self) -> Roles {
-        let mut roles = Roles::new(CLIENT).with("server", 0..self.server_count());
-        roles.groups = self.groups();
-        roles
+    fn roles(&self) -> Vec<Role> {
+        let servers = self.servers.0.iter();
+        let servers =
+            servers.map(|(name, group)| Role::exactly(group.count, name.as_str().to_owned()));
+        servers.chain([Role::at_least(1, CLIENT).takes_requests()]).collect()
     }
 
     fn hosting(&self) -> Hosting {

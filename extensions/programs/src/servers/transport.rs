@@ -287,6 +287,7 @@ impl Emit<Tcp<Frame>> for TcpEffects<'_> {
             Effect::Mark(name) => self.fx.mark(name),
             Effect::Gauge(name, value) => self.fx.gauge(name, value),
             Effect::Sample(name, value) => self.fx.sample(name, value.get()),
+            Effect::Probe(probe) => self.fx.emit(Effect::Probe(probe)),
         }
     }
 

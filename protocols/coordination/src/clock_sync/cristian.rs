@@ -16,6 +16,9 @@
 //! * The clock is stepped, not slewed. It is an offset from the node's wall clock, which stays
 //!   unchanged.
 
+use alloc::vec;
+use alloc::vec::Vec;
+
 use kernel::prelude::*;
 use macros::payload;
 
@@ -175,7 +178,6 @@ impl ProtocolSpec for CristianSettings {
         let tolerance = FaultTolerance {
             max_faulty: nodes.saturating_sub(1),
             rule: "the time server must be correct",
-            faultable_nodes: (1, u32::MAX),
         };
         FaultAssumptions::from(tolerance).exclude(
             FaultFamily::Clocks,
@@ -183,8 +185,11 @@ impl ProtocolSpec for CristianSettings {
         )
     }
 
-    fn roles(&self) -> Roles {
-        Roles::new("client").with_node("server", SERVER)
+    fn roles(&self) -> Vec<Role> {
+        vec![
+            Role::exactly(1, "server").numbered().faulty(0),
+            Role::at_least(0, "client").numbered().takes_requests(),
+        ]
     }
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {

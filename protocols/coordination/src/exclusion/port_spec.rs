@@ -5,7 +5,9 @@ use alloc::vec;
 use alloc::vec::Vec;
 
 use base::property_table::build_property_specs;
-use kernel::port_spec::{Boundary, BoundaryOf, MetricSpec, PortSpec, PropertySpec};
+use kernel::port_spec::{
+    Boundary, BoundaryOf, Correlate, Correlation, MetricSpec, PortSpec, PropertySpec,
+};
 use kernel::property::Observation;
 use kernel::settings::Variation;
 
@@ -21,10 +23,24 @@ pub enum Operation {
     Exit,
 }
 
+/// The ID of every `Enter`. No request of a Python class has this number.
+const ENTRY: u64 = u64::MAX;
+
 impl PortSpec for Exclusion {
     type Operation = Operation;
 
     const SAMPLE_OPERATIONS: &'static [Variation] = &[Variation::of(&["Enter", "Exit"])];
+
+    /// A client thinks again when its node exits. A node ignores an `Enter` until then, so the exit
+    /// ends those too.
+    const CORRELATE: Option<Correlate<Self>> = Some(|observation| match observation {
+        Observation::Requested(_, ExclusionRequest::Enter) => Some(Correlation::Started(ENTRY)),
+        Observation::Requested(_, ExclusionRequest::Exit) => Some(Correlation::Unsupported),
+        Observation::Indicated(_, ExclusionIndication::Exited) => {
+            Some(Correlation::FinishedAll(ENTRY))
+        }
+        _ => None,
+    });
 
     const BOUNDARY: Option<BoundaryOf<Self>> = Some(|observation| match observation {
         Observation::Requested(_, ExclusionRequest::Enter) => Some(Boundary::StartUnlessOpen),

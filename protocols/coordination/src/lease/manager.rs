@@ -30,6 +30,8 @@
 
 use alloc::collections::VecDeque;
 use alloc::format;
+use alloc::vec;
+use alloc::vec::Vec;
 use core::marker::PhantomData;
 
 use base::MAX_COUNT;
@@ -492,12 +494,8 @@ impl ProtocolSpec for LeaseManagerSettings {
     type Links = Reliable;
 
     fn fault_assumptions(&self, nodes: u32) -> FaultAssumptions {
-        let manager = self.manager.0;
-        let tolerance = FaultTolerance {
-            max_faulty: nodes.saturating_sub(1),
-            rule: "all but the manager",
-            faultable_nodes: if manager == 0 { (1, u32::MAX) } else { (0, manager - 1) },
-        };
+        let tolerance =
+            FaultTolerance { max_faulty: nodes.saturating_sub(1), rule: "all but the manager" };
         // Fault injection makes each clock up to 10% fast or slow, so two clocks can drift apart by
         // 20% of the lease term. The margin must cover that difference.
         let exceeds_margin = self.margin.saturating_mul(5) < self.term;
@@ -509,6 +507,14 @@ impl ProtocolSpec for LeaseManagerSettings {
                 "`wall_clock` assumes synchronized clocks",
             )
             .exclude_if(exceeds_margin, FaultFamily::Clocks, "a drift can exceed `margin`")
+    }
+
+    fn roles(&self) -> Vec<Role> {
+        vec![
+            Role::exactly(self.manager.0, "client").numbered(),
+            Role::exactly(1, "manager").numbered().faulty(0),
+            Role::at_least(0, "client").numbered(),
+        ]
     }
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {

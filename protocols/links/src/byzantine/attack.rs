@@ -49,6 +49,15 @@ impl Attack {
         Attack { invention: Invention::of(&behaviors), behaviors, history: VecDeque::new() }
     }
 
+    /// Fires the behavior of a process whose own code misbehaves.
+    pub(super) fn on_boot(&self, env: &mut Env) {
+        for (index, behavior) in self.behaviors.iter().enumerate() {
+            if *behavior == ByzantineBehavior::Own {
+                env.host.adversary.fired |= env.host.adversary.active & 1 << index;
+            }
+        }
+    }
+
     /// Applies the enabled behaviors to a send. Returns the marks of the behaviors that fired, and
     /// the messages to send instead.
     pub(super) fn on_send(
@@ -75,7 +84,7 @@ impl Attack {
                 // sends.
                 ByzantineBehavior::Replay { kinds } => self.replay(kinds, to, &mut sends, env),
                 // `layer/twins.rs` runs the second copy, and changes no message.
-                ByzantineBehavior::Twins { .. } => false,
+                ByzantineBehavior::Twins { .. } | ByzantineBehavior::Own => false,
                 _ => rewrite(behavior, &mut sends, env),
             };
             if fired {
@@ -118,7 +127,9 @@ fn rewrite(
             }
             ByzantineBehavior::Mutate { .. } => mutate(send, sends, env),
             ByzantineBehavior::Flood { copies, .. } => flood(*copies, send, sends, env),
-            ByzantineBehavior::Replay { .. } | ByzantineBehavior::Twins { .. } => false,
+            ByzantineBehavior::Replay { .. }
+            | ByzantineBehavior::Twins { .. }
+            | ByzantineBehavior::Own => false,
         };
     }
     fired

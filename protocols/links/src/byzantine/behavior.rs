@@ -60,6 +60,8 @@ pub enum ByzantineBehavior {
         /// receives from both copies, and each of its messages reaches a random one or both.
         sides: [Vec<NodeId>; 2],
     },
+    /// Changes nothing, because the protocol's own code misbehaves. It fires when the process boots.
+    Own,
 }
 
 impl ByzantineBehavior {
@@ -72,7 +74,7 @@ impl ByzantineBehavior {
             ByzantineBehavior::Mutate { .. } => "byzantine_mutated",
             ByzantineBehavior::Replay { .. } => "byzantine_replayed",
             ByzantineBehavior::Flood { .. } => "byzantine_flooded",
-            ByzantineBehavior::Twins { .. } => return None,
+            ByzantineBehavior::Twins { .. } | ByzantineBehavior::Own => return None,
         })
     }
 
@@ -84,7 +86,7 @@ impl ByzantineBehavior {
             | ByzantineBehavior::Mutate { kinds }
             | ByzantineBehavior::Replay { kinds }
             | ByzantineBehavior::Flood { kinds, .. } => kinds,
-            ByzantineBehavior::Twins { .. } => &[],
+            ByzantineBehavior::Twins { .. } | ByzantineBehavior::Own => &[],
         }
     }
 }

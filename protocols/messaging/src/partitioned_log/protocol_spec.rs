@@ -1,5 +1,7 @@
 //! `PartitionedLog`: a Kafka-style log with one broker and consumer groups.
 
+use alloc::vec::Vec;
+
 use base::MAX_COUNT;
 use kernel::prelude::*;
 use kernel::property::Metric;
@@ -74,13 +76,12 @@ impl ProtocolSpec for PartitionedLogSettings {
         FaultTolerance::ALL_RESTART.into()
     }
 
-    /// Returns whether `node` is a producer.
-    fn roles(&self) -> Roles {
-        roles(self.consumers)
+    fn roles(&self) -> Vec<Role> {
+        roles(&[(1, "broker"), (self.consumers, "consumer")], None)
     }
 
     fn layers(self, node: NodeId) -> impl Layers<Self> {
-        let layers = if self.roles().accepts_requests(node) {
+        let layers = if node.0 > self.consumers {
             Either::Left(Producer::new(self.log.producer()))
         } else if node == BROKER {
             Either::Right(Either::Left(Broker::new(self.log.broker(None, NodeId(1)))))

@@ -1,5 +1,7 @@
 //! `QuorumLog`: a partitioned log with one Raft group per partition.
 
+use alloc::vec::Vec;
+
 use base::MAX_COUNT;
 use consensus::raft::{Raft, Settings as RaftConfig};
 use kernel::prelude::*;
@@ -72,23 +74,17 @@ impl ProtocolSpec for QuorumLogSettings {
     }
 
     fn fault_assumptions(&self, _: u32) -> FaultAssumptions {
-        FaultTolerance {
-            faultable_nodes: (0, self.brokers - 1),
-            ..FaultTolerance::majority(self.brokers)
-        }
-        .into()
+        FaultTolerance::majority(self.brokers).into()
     }
 
-    /// Returns whether `node` is a producer.
-    fn roles(&self) -> Roles {
-        Roles::new("producer")
-            .with("broker", 0..self.brokers)
-            .with("consumer", self.brokers..self.brokers + self.consumers)
+    fn roles(&self) -> Vec<Role> {
+        let sizes = [(self.brokers, "broker"), (self.consumers, "consumer")];
+        crate::common::roles(&sizes, Some("broker"))
     }
 
     fn layers(self, node: NodeId) -> impl Layers<Self> {
         let first_consumer = NodeId(self.brokers);
-        let layers = if self.roles().accepts_requests(node) {
+        let layers = if node.0 >= first_consumer.0 + self.consumers {
             Either::Left(self.log.routed_producer(true, self.brokers))
         } else if node.0 < self.brokers {
             let settings = RaftConfig { members: Some(self.brokers), ..self.raft };

@@ -1,5 +1,8 @@
 //! `Topics`: a topic-based publish/subscribe broker, as in MQTT.
 
+use alloc::vec;
+use alloc::vec::Vec;
+
 use base::MAX_COUNT;
 use kernel::prelude::*;
 use kernel::property::Metric;
@@ -104,9 +107,11 @@ impl ProtocolSpec for TopicsSettings {
         FaultTolerance::ALL_RESTART.into()
     }
 
-    /// Returns whether `node` is a client. Every node except the broker is a client.
-    fn roles(&self) -> Roles {
-        Roles::new("client").with_node("broker", BROKER)
+    fn roles(&self) -> Vec<Role> {
+        vec![
+            Role::exactly(1, "broker").numbered(),
+            Role::at_least(0, "client").numbered().takes_requests(),
+        ]
     }
 
     #[expect(refining_impl_trait, reason = "the comparison with Mosquitto routes the messages")]

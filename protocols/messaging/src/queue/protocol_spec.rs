@@ -225,40 +225,27 @@ impl ProtocolSpec for QueueSettings {
         self.queues.routes.is_some().then_some(ROUTED)
     }
 
-    /// The broker must restart because it is the only one. A producer must restart because it holds
-    /// the only copy of a message until the broker accepts that message.
     fn fault_assumptions(&self, _: u32) -> FaultAssumptions {
-        let is_one_queue = self.queues.routes.is_none();
-        let consumers = self.queues.consumers;
-        if is_one_queue && self.mirror().is_some() {
-            return FaultTolerance {
-                max_faulty: 1,
-                rule: "the broker's mirror survives",
-                faultable_nodes: (0, 0),
-            }
-            .into();
-        }
-        if !is_one_queue || self.heartbeat_interval.is_none() {
-            return FaultTolerance::ALL_RESTART.into();
-        }
-        FaultTolerance {
-            max_faulty: consumers - 1,
-            rule: "one consumer survives",
-            faultable_nodes: (1, consumers),
-        }
-        .into()
+        self.expendable_role()
+            .map_or(FaultTolerance::ALL_RESTART, |(_, tolerance)| tolerance)
+            .into()
     }
 
-    /// Returns whether `node` is a producer.
-    fn roles(&self) -> Roles {
-        let auxiliary = self.database().map_or("mirror", |_| "database");
-        roles(self.queues.consumers)
-            .with_node("store", self.store_node())
-            .with_node(auxiliary, self.auxiliary_node())
+    fn roles(&self) -> Vec<Role> {
+        let sizes = [
+            (1, "broker"),
+            (self.queues.consumers, "consumer"),
+            (self.mirror().is_some().into(), "mirror"),
+            (self.database().is_some().into(), "database"),
+            (self.store_node().is_some().into(), "store"),
+        ];
+        roles(&sizes, self.expendable_role().map(|(name, _)| name))
     }
 
     fn layers(self, node: NodeId) -> impl Layers<Self> {
-        let layers = if self.roles().accepts_requests(node) || Some(node) == self.database() {
+        let last_server = self.store_node().or(self.auxiliary_node());
+        let is_producer = node > last_server.unwrap_or(NodeId(self.queues.consumers));
+        let layers = if is_producer || Some(node) == self.database() {
             Either::Left(Producer::new(self.producer()))
         } else if node == BROKER || Some(node) == self.auxiliary_node() {
             Either::Right(Either::Left(Broker::new(self.broker())))
@@ -316,6 +303,23 @@ impl QueueSettings {
     /// Returns the broker's mirror, which is the node after the consumers.
     fn mirror(&self) -> Option<NodeId> {
         (self.durability == ConfirmLevel::AtReplica).then_some(NodeId(self.queues.consumers + 1))
+    }
+
+    /// Returns the role whose nodes may crash permanently, and their number.
+    ///
+    /// The broker must restart if it is the only one. A producer must restart because it holds the
+    /// only copy of a message until the broker accepts that message.
+    fn expendable_role(&self) -> Option<(&'static str, FaultTolerance)> {
+        let (role, max_faulty, rule) = if self.queues.routes.is_some() {
+            return None;
+        } else if self.mirror().is_some() {
+            ("broker", 1, "the broker's mirror survives")
+        } else if self.heartbeat_interval.is_some() {
+            ("consumer", self.queues.consumers - 1, "one consumer survives")
+        } else {
+            return None;
+        };
+        Some((role, FaultTolerance { max_faulty, rule }))
     }
 
     /// Returns the database for two-phase commit, which is the node after the consumers.

@@ -1,6 +1,7 @@
 //! The scenario parameters and roles of `Saga`.
 
 use alloc::format;
+use alloc::vec;
 use alloc::vec::Vec;
 
 use base::MAX_COUNT;
@@ -57,13 +58,16 @@ impl ProtocolSpec for SagaSettings {
         FaultTolerance::ALL_RESTART.into()
     }
 
-    /// Returns whether `node` is a coordinator.
-    fn roles(&self) -> Roles {
-        Roles::new("coordinator").with("service", 1..self.services + 1)
+    fn roles(&self) -> Vec<Role> {
+        vec![
+            Role::exactly(1, "coordinator").numbered().takes_requests(),
+            Role::exactly(self.services, "service").numbered(),
+            Role::at_least(0, "coordinator").numbered().takes_requests(),
+        ]
     }
 
     fn layers(self, node: NodeId) -> impl Layers<Self> {
-        if self.roles().accepts_requests(node) {
+        if !(1..=self.services).contains(&node.0) {
             return Either::Left(Coordinator::new(CoordinatorSettings {
                 services: self.services,
                 retry_interval: self.retry_interval,

@@ -39,7 +39,9 @@ impl Client {
         match correlation {
             Some(Correlation::Started(id)) => self.start(id, at),
             Some(Correlation::Unsupported) => (),
-            Some(Correlation::Finished(_)) | None => _ = self.numbered.insert(self.received, at),
+            Some(Correlation::Finished(_) | Correlation::FinishedAll(_)) | None => {
+                self.numbered.insert(self.received, at);
+            }
         }
         self.received += 1;
     }
@@ -55,6 +57,7 @@ impl Client {
                 Some((&oldest, _)) => _ = self.named.remove(&oldest),
                 None => _ = self.numbered.remove(&id),
             },
+            Correlation::FinishedAll(id) => self.named.retain(|(named, _), _| *named != id),
             Correlation::Unsupported => (),
         }
     }

@@ -115,6 +115,7 @@ impl Observer {
             | Observation::Disrupted(..)
             | Observation::Absent(_)
             | Observation::Recovered(_)
+            | Observation::Probed(..)
             | Observation::WindowStart(_)
             | Observation::AlternativeRequest(_)
             | Observation::Inventing(_)

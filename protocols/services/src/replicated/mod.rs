@@ -2,6 +2,9 @@
 
 mod server;
 
+use alloc::vec;
+use alloc::vec::Vec;
+
 use consensus::raft::{Raft, ReadMode, Settings as RaftConfig};
 use kernel::prelude::*;
 use links::{IdentityLink, SharedLink};
@@ -94,9 +97,11 @@ impl ProtocolSpec for ReplicatedServiceSettings {
         )
     }
 
-    /// Returns whether `node` is a client.
-    fn roles(&self) -> Roles {
-        Roles::new("client").with("server", 0..self.servers)
+    fn roles(&self) -> Vec<Role> {
+        vec![
+            Role::exactly(self.servers, "server").numbered(),
+            Role::at_least(0, "client").numbered().takes_requests(),
+        ]
     }
 
     fn layers(self, node: NodeId) -> impl Layers<Self> {

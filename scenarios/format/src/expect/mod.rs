@@ -50,6 +50,8 @@ pub struct Assertion {
     pub scope: NodeScope,
     /// The text and value of the `where` condition. The assertion is skipped if the value is false.
     pub condition: Option<(String, bool)>,
+    /// The reason why this kind of run cannot check the assertion, if there is one.
+    pub skip_reason: Option<&'static str>,
     /// The place in which the user stated the assertion.
     pub origin: AssertionOrigin,
 }
@@ -67,7 +69,7 @@ impl Assertion {
     /// Returns true unless the `where` condition is false.
     #[must_use]
     pub fn is_enabled(&self) -> bool {
-        self.condition.as_ref().is_none_or(|(_, holds)| *holds)
+        self.skip_reason.is_none() && self.condition.as_ref().is_none_or(|(_, holds)| *holds)
     }
 
     /// Returns the deadline of an `eventually` assertion.

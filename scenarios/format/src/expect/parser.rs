@@ -49,6 +49,7 @@ pub(crate) fn parse_assertion(
             None => None,
         };
         return Some(Assertion {
+            skip_reason: None,
             span: raw.span,
             text: text.trim().to_owned(),
             kind,
@@ -120,7 +121,15 @@ pub(crate) fn parse_assertion(
         return parser.report_invalid(&(0..end), label);
     }
     let text = content[..end].trim().to_owned();
-    Some(Assertion { span: raw.span, text, kind: assertion, scope, condition: condition?, origin })
+    Some(Assertion {
+        span: raw.span,
+        text,
+        kind: assertion,
+        scope,
+        condition: condition?,
+        skip_reason: None,
+        origin,
+    })
 }
 
 /// The byte range of an error and its label, or `None` if the error was already reported.

@@ -71,6 +71,9 @@ declare_keywords! {
         /// Nodes that exchange messages only with the second copy
         second: Option<NodeSet> = optional(nodes()),
     }
+    /// Changes nothing, because the node's own class or settings misbehave. It is faulty from the start.
+    Own("Own") {
+    }
 }
 
 impl Serialize for BehaviorSpec {
@@ -135,7 +138,8 @@ impl BehaviorSpec {
             | BehaviorSpec::Flood { kinds, .. } => kinds,
             BehaviorSpec::Delay { .. }
             | BehaviorSpec::Forge { .. }
-            | BehaviorSpec::Twins { .. } => &[],
+            | BehaviorSpec::Twins { .. }
+            | BehaviorSpec::Own {} => &[],
         }
     }
 }

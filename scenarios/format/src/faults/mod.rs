@@ -181,6 +181,10 @@ impl Reduce for FaultSpec {
         trigger.reduce(selector);
         end.reduce(selector);
     }
+
+    fn is_removable(&self) -> bool {
+        self.kind.own_attackers().is_none()
+    }
 }
 
 declare_keywords! {
@@ -402,6 +406,18 @@ declare_keywords! {
 }
 
 impl FaultKind {
+    /// Returns the nodes that this fault marks as Byzantine because their own code misbehaves. No
+    /// rerun removes such a mark, which would turn their lies into violations.
+    #[must_use]
+    pub fn own_attackers(&self) -> Option<&NodeSet> {
+        match self {
+            FaultKind::Byzantine { node, behavior } if behavior.contains(&BehaviorSpec::Own {}) => {
+                Some(node)
+            }
+            _ => None,
+        }
+    }
+
     /// Returns the properties of this kind of fault.
     pub fn traits(&self) -> FaultTraits {
         let mut traits = FaultTraits::default();
@@ -799,6 +815,9 @@ fn parse_fault(
     {
         check_rollout(f, node, *drain, trigger.as_ref());
     }
+    if !f.is_describing() && f.cx.diagnostic_count() == errors_before {
+        check_own_attackers(f, &kind, trigger.is_some());
+    }
     let (end, repetition) = parse_end(f, &info, trigger.as_ref());
     if let FaultKind::Crash { disk, loses, .. } = &mut kind {
         *disk = parse_disk_after_crash(f);
@@ -809,6 +828,25 @@ fn parse_fault(
         definition: FaultDefinition { kind, repetition, trigger, end },
         span: f.span(),
     }
+}
+
+/// Checks that `behavior: Own` only marks fixed nodes, from the start.
+fn check_own_attackers(f: &Fields<'_>, kind: &FaultKind, has_trigger: bool) {
+    let (Some(nodes), FaultKind::Byzantine { behavior, .. }) = (kind.own_attackers(), kind) else {
+        return;
+    };
+    let (span, title, help) = if behavior.len() > 1 {
+        let help = "list the other behaviors in a second `Byzantine` fault";
+        (f.span_of("behavior"), "`Own` must be the only behavior of its fault", help)
+    } else if has_trigger {
+        (f.span(), "a node with `behavior: Own` is faulty from the start", "remove `at` or `when`")
+    } else if nodes.static_ranges(f.cluster_size()).is_none() {
+        let help = "name the nodes whose class or settings misbehave";
+        (f.span_of("node"), "`behavior: Own` needs fixed nodes", help)
+    } else {
+        return;
+    };
+    f.report(Diagnostic::error(Code::S106, span, title).help(help, Vec::new()));
 }
 
 /// Checks the constraints that the forms of the fields cannot express. Unless `is_valid` is set,

@@ -93,7 +93,9 @@ pub(crate) fn parse_versions(
         changes: vec![None; upgrades.len()],
     };
     let sequences = sequences(&upgrades, f.cluster_size());
-    upgrades.iter().for_each(|it| it.check_groups(f, &protocol.roles.groups, &upgrades));
+    upgrades
+        .iter()
+        .for_each(|it| it.check_groups(f, &Vec::from_iter(protocol.roles.named()), &upgrades));
     let is_valid = sequences.iter().all(|it| reader.read_declared_order(it).is_some());
     let declared = reader.versions.len();
     f.cx.is_undeclared.set(true);
@@ -151,7 +153,7 @@ impl<'r> Declaration<'r> {
 
     /// Reports each setting that belongs to a group of nodes, none of which is a target. A rollout
     /// can be split, so the targets of `all` upgrades with the same settings count.
-    fn check_groups(&self, f: &Fields<'_>, groups: &[(String, Range<u32>)], all: &[Self]) {
+    fn check_groups(&self, f: &Fields<'_>, groups: &[(&str, Range<u32>)], all: &[Self]) {
         let text =
             |it: &Self| Vec::from_iter(it.settings.iter().map(|it| (join(&it.0), it.1.text)));
         let parts = all.iter().filter(|it| text(it) == text(self));

@@ -10,12 +10,13 @@ use crate::network::topology::{
 use crate::overlay::TopologySpec;
 use crate::protocol::shorthand::{implied_node_count, parse_shorthand, reject_protocol};
 use crate::syntax::context::ClusterSize;
+use crate::syntax::diagnostic::{Code, Diagnostic};
 use crate::syntax::fields::Fields;
 use crate::syntax::forms::{Constructor, Form, Leaf};
 use crate::syntax::raw::ShallowValue;
 use crate::syntax::scalars::to_unquoted_ron;
 use crate::syntax::vocabulary::{NOTHING, Vocabulary};
-use crate::values::names::{define_groups, parse_names};
+use crate::values::names::{define_roles, parse_names};
 use crate::values::nodes::NODES_MAX;
 use crate::workload::parse_operation;
 
@@ -55,7 +56,10 @@ pub(super) fn parse_cluster(
     // last, because its settings can depend on that number.
     let (shorthand, mut protocol) = parse_shorthand(f, registry).unzip();
     let field = ProtocolField { shorthand };
-    let mut grouped_nodes = define_groups(f, protocol.as_ref(), field.name());
+    let grouped_nodes = protocol.as_ref().map_or(0, |protocol| {
+        define_roles(f, &protocol.roles, field.name());
+        protocol.roles.nodes()
+    });
     let explicit_nodes = (f.has("nodes") || f.is_describing()).then(|| parse_node_count(f));
     let topology = parse_topology(f);
     let nodes = explicit_nodes
@@ -69,9 +73,16 @@ pub(super) fn parse_cluster(
         reject_protocol(f, shorthand);
     } else {
         protocol = parse_protocol(f, registry);
-        grouped_nodes = define_groups(f, protocol.as_ref(), field.name());
     }
-    f.has_nodes(field.name(), grouped_nodes.into());
+    if let Some(ConfiguredProtocol { roles, .. }) = &mut protocol
+        && f.has_nodes(field.name(), grouped_nodes.into())
+    {
+        if let Err(title) = roles.resize(nodes) {
+            let diagnostic = Diagnostic::error(Code::S120, f.span_of(field.name()), title);
+            f.report_with_cluster_size(diagnostic.label("its roles do not fit `nodes`"));
+        }
+        define_roles(f, roles, field.name());
+    }
     (Graph { nodes, topology, overlay, edge_delays, routing }, field, protocol)
 }
 

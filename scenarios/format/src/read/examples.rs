@@ -73,6 +73,6 @@ mod tests {
                 assert!(example.contains(option), "{example}");
             }
         }
-        assert_eq!(examples().count(), 110);
+        assert_eq!(examples().count(), 111);
     }
 }

@@ -48,6 +48,7 @@ pub(super) fn add_implied_assertion(
     let kind = AssertionKind::Always { property: property.to_owned() };
     if expect.iter().all(|it| it.kind != kind) {
         expect.push(Assertion {
+            skip_reason: None,
             span: f.span_if_present("protocol").unwrap_or(f.opening_span),
             text: format!("always {property}"),
             kind,

@@ -291,7 +291,7 @@ fn reject_inapplicable_faults(cx: &Context<'_>, scenario: &Scenario) {
     }
     for fault in &scenario.faults {
         if matches!(fault.kind, FaultKind::Kill { .. } | FaultKind::Upgrade { .. })
-            && scenario.protocol.roles.kill_crashes_requesters
+            && scenario.protocol.roles.has_crashing_kills()
             && fault.kind.target_mark().is_some()
         {
             let title = format!("`{}` cannot have a `Marked` target here", fault.kind.name());

@@ -1,7 +1,9 @@
 //! The fault model that a scenario claims. Searches and warnings follow the claim, and never the
 //! behavior of the code under test.
 
-use kernel::protocol_spec::{FaultAssumptions, FaultFamily, FaultModel, FaultTolerance};
+use kernel::protocol_spec::{
+    FaultAssumptions, FaultFamily, FaultModel, FaultTolerance, RoleBudget,
+};
 use links::LinkConfig;
 use registry::{LinkGuarantee, NodeKind};
 
@@ -101,6 +103,10 @@ impl Scenario {
                 FaultModel::Byzantine => FaultFamily::Byzantine,
             });
         }
+        assumptions.budgets = self.protocol.roles.budgets();
+        if assumptions.tolerance.is_none() {
+            assumptions.tolerance = self.total_of(&assumptions.budgets);
+        }
         let is_interpreted = self.protocol.nodes == NodeKind::Interpreted;
         // The tolerance of interpreted code is a default for crashes.
         let has_byzantine_bound = || {
@@ -114,17 +120,20 @@ impl Scenario {
         let (max_faulty, rule) = match self.stated_fault_model.and_then(|it| it.max_faulty) {
             Some(max_faulty) => (max_faulty, "the scenario's `fault_model`"),
             None if is_byzantine && !has_byzantine_bound() => {
-                // The first class, such as the servers, must keep its quorum whichever nodes fail.
-                let first_class =
-                    if is_interpreted { self.protocol.roles.groups.first() } else { None };
-                let members = first_class.map_or(self.nodes, |(_, nodes)| nodes.end - nodes.start);
-                (members.saturating_sub(1) / 3, "n > 3f")
+                (assumptions.replicas.unwrap_or(self.nodes).saturating_sub(1) / 3, "n > 3f")
             }
             None => return assumptions,
         };
-        let faultable_nodes =
-            assumptions.tolerance.map_or(FaultTolerance::ANY_NODE, |it| it.faultable_nodes);
-        assumptions.tolerance = Some(FaultTolerance { max_faulty, rule, faultable_nodes });
+        assumptions.tolerance = Some(FaultTolerance { max_faulty, rule });
         assumptions
+    }
+
+    /// Returns the number of faulty nodes that the budgets of the roles allow, if there are any. One
+    /// node stays correct, as without them.
+    fn total_of(&self, budgets: &[RoleBudget]) -> Option<FaultTolerance> {
+        let correct = budgets.iter().map(|budget| budget.size() - budget.max_faulty);
+        let max_faulty =
+            self.faultable_nodes().saturating_sub(correct.reduce(u32::saturating_add)?.max(1));
+        Some(FaultTolerance { max_faulty, rule: "the limits of its roles" })
     }
 }

@@ -132,7 +132,7 @@ impl Scenario {
     /// Returns the number of nodes that faults can affect. They precede the node that is exempt
     /// from faults, if any.
     pub fn faultable_nodes(&self) -> u32 {
-        self.protocol.roles.fault_exempt.map_or(self.nodes, |node| node.0)
+        self.protocol.roles.fault_exempt().map_or(self.nodes, |node| node.0)
     }
 
     /// Returns the name of each process, such as `api.0`, or else its role, such as `broker`.
@@ -149,6 +149,16 @@ impl Scenario {
             self.names.name_of(node).unwrap_or_else(|| role.to_owned())
         };
         (0..self.nodes).map(name).collect()
+    }
+
+    /// Skips the assertions that a run in real time cannot check.
+    pub fn skip_for_real_time(&mut self) {
+        for assertion in &mut self.environment.expect {
+            let property = self.protocol.entry.property(assertion.kind.subject());
+            if property.is_some_and(|info| info.reads_clocks) {
+                assertion.skip_reason = Some("only a simulation has the clocks of all nodes");
+            }
+        }
     }
 
     /// Sets the seed as if it had been given in the file.

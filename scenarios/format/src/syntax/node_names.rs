@@ -1,6 +1,7 @@
 //! Names for nodes and node sets.
 
 use kernel::id::{NameScope, NodeId};
+use kernel::property::Ignored;
 
 /// The members of a set as ascending inclusive ranges: either one range, or one range per node.
 pub(crate) type Members = Vec<(u32, u32)>;
@@ -12,6 +13,9 @@ pub struct NodeNames {
     pub(crate) groups: Vec<(String, Members)>,
     /// The entries of `names`.
     pub declared: Vec<(String, Members)>,
+    /// The protocol's numbered roles. They are accepted as input unless the scenario has redefined
+    /// them, and never appear in output.
+    pub(crate) numbered_roles: Ignored<Vec<(String, Members)>>,
     /// The region names. They are accepted as input, but never appear in output.
     pub(crate) regions: Vec<String>,
     /// The region index of each node, repeated as needed.
@@ -27,7 +31,8 @@ impl NodeNames {
     /// Returns every name of a set, including the region names.
     pub(crate) fn all(&self) -> impl Iterator<Item = &str> {
         let regions = self.regions.iter().filter(|name| is_valid_name(name));
-        self.sets().map(|(name, _)| name).chain(regions).map(String::as_str)
+        let roles = self.numbered_roles.iter().map(|(name, _)| name);
+        self.sets().map(|(name, _)| name).chain(regions).chain(roles).map(String::as_str)
     }
 
     /// Returns the members of a set such as `api`, or the member that `api.0` selects, in a cluster
@@ -41,8 +46,12 @@ impl NodeNames {
         if let Some((_, members)) = self.sets().find(|(name, _)| name == text) {
             return Some(members.clone());
         }
-        let (region, _) =
-            (0..).zip(&self.regions).find(|(_, name)| *name == text && is_valid_name(name))?;
+        let Some((region, _)) =
+            (0..).zip(&self.regions).find(|(_, name)| *name == text && is_valid_name(name))
+        else {
+            let (_, members) = self.numbered_roles.iter().find(|(name, _)| name == text)?;
+            return Some(members.clone());
+        };
         let placement = (0..nodes).zip(self.node_regions.iter().cycle());
         Some(placement.filter(|(_, it)| **it == region).map(|(node, _)| (node, node)).collect())
     }

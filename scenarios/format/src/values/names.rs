@@ -1,6 +1,6 @@
 //! Declares the `names` field, and resolves the names of nodes.
 
-use registry::ConfiguredProtocol;
+use kernel::protocol_spec::Roles;
 use serde::{Serialize, Serializer};
 
 use crate::syntax::context::Context;
@@ -8,7 +8,7 @@ use crate::syntax::diagnostic::{Code, Diagnostic};
 use crate::syntax::fields::Fields;
 use crate::syntax::forms::Map;
 use crate::syntax::message_text::sanitize_input;
-use crate::syntax::node_names::{NodeNames, is_valid_name};
+use crate::syntax::node_names::{Members, NodeNames, is_valid_name};
 use crate::syntax::source_span::SourceSpan;
 use crate::values::nodes::{NodeSet, nodes};
 
@@ -37,21 +37,28 @@ pub(crate) fn parse_names(f: &mut Fields<'_>) {
     }
 }
 
-/// Defines a name for each node group of the protocol that `field` configures. Returns their total
-/// size.
-pub(crate) fn define_groups(
-    f: &Fields<'_>,
-    protocol: Option<&ConfiguredProtocol>,
-    field: &str,
-) -> u32 {
-    let groups = protocol.into_iter().flat_map(|it| it.roles.groups.clone());
-    let mut total = 0;
-    for (name, range) in groups.filter(|(_, range)| !range.is_empty()) {
-        check_unused(f.cx, &name, f.span_of(field));
-        total = total.max(range.end);
-        f.cx.node_names.borrow_mut().groups.push((name, vec![(range.start, range.end - 1)]));
+/// Defines a name for each role of the protocol that `field` configures. A second call replaces the
+/// nodes of the roles.
+pub(crate) fn define_roles(f: &Fields<'_>, roles: &Roles, field: &str) {
+    let checked = std::mem::take(&mut f.cx.node_names.borrow_mut().groups);
+    for (name, nodes) in roles.named().filter(|(_, nodes)| !nodes.is_empty()) {
+        if checked.iter().all(|(known, _)| known != name) {
+            check_unused(f.cx, name, f.span_of(field));
+        }
+        let members = vec![(nodes.start, nodes.end - 1)];
+        f.cx.node_names.borrow_mut().groups.push((name.to_owned(), members));
     }
-    total
+    let mut numbered: Vec<(String, Members)> = Vec::new();
+    for (name, nodes) in roles.numbered().filter(|(_, nodes)| !nodes.is_empty()) {
+        match numbered.iter_mut().find(|(known, _)| known == name) {
+            Some((_, members)) => {
+                let earlier = members.iter().flat_map(|(first, last)| *first..=*last);
+                *members = earlier.chain(nodes).map(|node| (node, node)).collect();
+            }
+            None => numbered.push((name.to_owned(), vec![(nodes.start, nodes.end - 1)])),
+        }
+    }
+    *f.cx.node_names.borrow_mut().numbered_roles = numbered;
 }
 
 /// Reports an error if `name` is already the name of a parameter or of other nodes.

@@ -11,7 +11,7 @@ use engine::trace::FaultNumber;
 use format::{Scenario, Timing};
 
 use super::trials::{Budget, Trials};
-use crate::execute::{CheckSelection, FaultSelection, Variation};
+use crate::execute::{CheckSelection, FaultSelection, Variation, own_marks};
 use crate::explanation::{CitedFault, ExplanationNote};
 use crate::judge::{AssertionResult, Run};
 use crate::plan::FaultReport;
@@ -112,7 +112,9 @@ pub(super) fn find(trials: &mut Trials<'_>, run: &Run, target: Target) -> Option
             (rerun.stop_reason != StopReason::Violation).then_some(Rerun::DoesNotFail)
         }
     };
-    let all = faults_by_first_effect(run);
+    let marks = own_marks(scenario);
+    let mut all = faults_by_first_effect(run);
+    all.retain(|fault| !marks.contains(&fault.number));
     let fired = Vec::from_iter(all.iter().copied().filter(|it| it.has_fired()));
     if fired.is_empty() {
         return None;
@@ -161,7 +163,9 @@ fn describe(scenario: &Scenario, removals: &[(CitedFault, Option<Rerun>)]) -> Ve
 /// Names the disturbances that no rerun removes.
 fn kept_disturbances(scenario: &Scenario) -> Vec<String> {
     let is_unstable = matches!(scenario.timing, Timing::PartiallySynchronous { .. });
-    Vec::from_iter(is_unstable.then(|| "the latencies before the network stabilizes".to_owned()))
+    let latencies = is_unstable.then_some("the latencies before the network stabilizes");
+    let attackers = (!own_marks(scenario).is_empty()).then_some("the attacker's own behavior");
+    latencies.into_iter().chain(attackers).map(str::to_owned).collect()
 }
 
 /// Removes items while `fails` holds, the last ones first. Returns `None` as soon as `fails` does.

@@ -68,7 +68,7 @@ pub(super) fn find_divergence(
         let event = event?;
         let line = text::line(trace, event);
         // The line has only the number of the node.
-        Some(if scenario.protocol.roles.groups.is_empty() {
+        Some(if scenario.protocol.roles.named().next().is_none() {
             line.to_string()
         } else {
             format!("{line} (on {})", event.node.named())

@@ -118,7 +118,7 @@ impl Variation {
         let Experiment { setup, monitor_config, .. } = experiment;
         match &self.faults {
             FaultSelection::All => (),
-            FaultSelection::Only(numbers) => keep_only(setup, numbers),
+            FaultSelection::Only(numbers) => keep_only(setup, &(numbers | &own_marks(scenario))),
             FaultSelection::Without(all) => all.iter().for_each(|it| it.apply(scenario, setup)),
         }
         let skipped =
@@ -126,6 +126,15 @@ impl Variation {
         skipped.for_each(|it| it.scope = NodeScope::None);
         setup.limits.max_events = self.max_events.unwrap_or(setup.limits.max_events);
     }
+}
+
+/// Returns the numbers of the faults that mark the [user's attackers](format::FaultKind::own_attackers).
+pub(crate) fn own_marks(scenario: &Scenario) -> BTreeSet<FaultNumber> {
+    let faults = (0..).map(FaultNumber).zip(&scenario.faults);
+    faults
+        .filter(|(_, fault)| fault.kind.own_attackers().is_some())
+        .map(|(number, _)| number)
+        .collect()
 }
 
 /// Removes the faults with other `numbers` from `setup`.

@@ -68,6 +68,7 @@ impl FaultClass {
     #[doc(hidden)]
     pub fn of(scenario: &Scenario, number: FaultNumber) -> Option<FaultClass> {
         Some(match scenario.faults.get(number.index())?.kind {
+            ref kind if kind.own_attackers().is_some() => return None,
             FaultKind::Byzantine { .. } => FaultClass::Byzantine,
             FaultKind::Omission { .. } if scenario.links.is_assumed() => FaultClass::Omission,
             FaultKind::LostWrites { .. }

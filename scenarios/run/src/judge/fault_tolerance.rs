@@ -1,4 +1,4 @@
-//! Compares the faulty nodes of a run with the number that the protocol tolerates.
+//! Compares the faulty nodes of a run with those that the protocol tolerates.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -7,7 +7,7 @@ use engine::sim::{Outage, SimOutcome};
 use engine::trace::FaultNumber;
 use format::Scenario;
 use kernel::id::NodeId;
-use kernel::protocol_spec::FaultTolerance;
+use kernel::protocol_spec::FaultAssumptions;
 
 use super::TooManyFaulty;
 
@@ -39,45 +39,58 @@ pub(super) fn unavailable_nodes(scenario: &Scenario, outcome: &SimOutcome) -> BT
 /// violation are exempt.
 pub(super) fn too_many_faulty(
     scenario: &Scenario,
-    tolerance: FaultTolerance,
+    assumptions: &FaultAssumptions,
     outcome: &SimOutcome,
 ) -> Option<TooManyFaulty> {
+    let tolerance = assumptions.tolerance.filter(|_| scenario.expect_violation.is_empty())?;
     let faulty = &outcome.faulty_nodes;
-    let concurrent = outcome.outages.iter().map(|it| count_at(it, outcome, faulty, &[]));
-    let count = u32::try_from(concurrent.fold(faulty.len(), usize::max)).unwrap_or(u32::MAX);
-    let has_essential_node_failed = faulty.iter().any(|node| !tolerance.may_fail(*node));
-    let is_exceeded = count > tolerance.max_faulty || has_essential_node_failed;
-    (is_exceeded && scenario.expect_violation.is_empty())
-        .then_some(TooManyFaulty { faulty: count, tolerance })
+    let concurrent = outcome.outages.iter().map(|outage| lost_at(outage, outcome, faulty, &[]));
+    let mut excessive = Vec::from_iter(concurrent.chain([faulty.clone()]));
+    excessive.retain(|lost| !assumptions.tolerates(lost));
+    let lost = excessive.iter().max_by_key(|lost| lost.len())?;
+    Some(match assumptions.budgets.iter().find(|budget| budget.is_exceeded_by(lost)) {
+        Some(budget) => TooManyFaulty {
+            faulty: budget.count(lost),
+            nodes: budget.size(),
+            tolerated: budget.max_faulty,
+            rule: format!("in the role `{}`", budget.role),
+        },
+        None => TooManyFaulty {
+            faulty: u32::try_from(lost.len()).unwrap_or(u32::MAX),
+            nodes: scenario.nodes,
+            tolerated: tolerance.max_faulty,
+            rule: tolerance.rule.to_owned(),
+        },
+    })
 }
 
 /// Returns the crashes without which the unavailable and the recovering nodes would have stayed
 /// within the tolerance.
 pub(super) fn excess_crashes(
-    tolerance: FaultTolerance,
+    assumptions: &FaultAssumptions,
     outcome: &SimOutcome,
     unavailable: &BTreeSet<NodeId>,
 ) -> Vec<FaultNumber> {
     let mut excess = Vec::new();
     for outage in &outcome.outages {
-        if count_at(outage, outcome, unavailable, &excess) > tolerance.max_faulty as usize {
+        if !assumptions.tolerates(&lost_at(outage, outcome, unavailable, &excess)) {
             excess.push(outage.fault);
         }
     }
     excess
 }
 
-/// Counts the nodes that are lost at the start of an outage: those that have not recovered from a
+/// Returns the nodes that are lost at the start of an outage: those that have not recovered from a
 /// crash that is not `ignored`, and those of `faulty` that have no outage of their own.
-fn count_at(
+fn lost_at(
     outage: &Outage,
     outcome: &SimOutcome,
     faulty: &BTreeSet<NodeId>,
     ignored: &[FaultNumber],
-) -> usize {
+) -> BTreeSet<NodeId> {
     let begun = outcome.outages.iter().take_while(|it| it.start <= outage.start);
     let open = begun.filter(|it| it.end.is_none_or(|end| end > outage.start));
     let recovering = open.filter(|it| !ignored.contains(&it.fault)).map(|it| &it.node);
     let others = faulty.iter().filter(|it| !outcome.crashed_nodes.contains_key(it));
-    BTreeSet::from_iter(recovering.chain(others)).len()
+    recovering.chain(others).copied().collect()
 }

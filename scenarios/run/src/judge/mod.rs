@@ -13,10 +13,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use engine::sim::{MarkCount, SimOutcome, StopReason};
 use engine::trace::{FaultNumber, Trace};
-use format::Scenario;
+use format::{Assertion, Scenario};
 use kernel::id::{NodeId, VersionId};
 use kernel::property::Moment;
-use kernel::protocol_spec::FaultTolerance;
 use kernel::time::{SimDuration, SimTime};
 
 use super::execute::{Execution, Extent, ProtocolPanic, TimeSeries, Variation};
@@ -34,13 +33,17 @@ pub use result::{AssertionResult, AssertionStatus, Doubt, Objection, Verdict};
 
 /// A warning that more nodes were faulty than the protocol tolerates, so that its guarantees do not
 /// apply to the run.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TooManyFaulty {
     /// The number of nodes that crashed permanently, were Byzantine, omitted messages or had not
     /// recovered yet.
     pub faulty: u32,
-    /// The number of faulty nodes that the protocol tolerates, and the reason for that bound.
-    pub tolerance: FaultTolerance,
+    /// The number of nodes to which the limit applies: those of the cluster, or of one role.
+    pub nodes: u32,
+    /// The number of faulty nodes among them that the protocol tolerates.
+    pub tolerated: u32,
+    /// The reason for that limit.
+    pub rule: String,
 }
 
 /// The results of one run of a scenario.
@@ -228,8 +231,8 @@ pub(super) fn judge(scenario: &Scenario, execution: Execution) -> Run {
     };
     let later_error = panicked.take_if(|_| !assertions.is_empty()).map(|it| it.message);
 
-    let tolerance = scenario.fault_assumptions().tolerance;
-    let unavailable_nodes = match tolerance {
+    let assumptions = scenario.fault_assumptions();
+    let unavailable_nodes = match assumptions.tolerance {
         Some(_) => fault_tolerance::unavailable_nodes(scenario, &outcome),
         // Finding the isolated nodes takes quadratic time.
         None => outcome.faulty_nodes.clone(),
@@ -255,11 +258,8 @@ pub(super) fn judge(scenario: &Scenario, execution: Execution) -> Run {
         repeated_step,
         has_stalled_links: outcome.has_stalled_links,
         faults: fault_notes::fault_reports(scenario, &outcome),
-        too_many_faulty: tolerance
-            .and_then(|it| fault_tolerance::too_many_faulty(scenario, it, &outcome)),
-        excess_crashes: tolerance
-            .map(|it| fault_tolerance::excess_crashes(it, &outcome, &unavailable_nodes))
-            .unwrap_or_default(),
+        too_many_faulty: fault_tolerance::too_many_faulty(scenario, &assumptions, &outcome),
+        excess_crashes: fault_tolerance::excess_crashes(&assumptions, &outcome, &unavailable_nodes),
         faulty_nodes: outcome.faulty_nodes,
         unavailable_nodes,
         metrics: time_series.total(),
@@ -287,6 +287,10 @@ pub(super) fn judge(scenario: &Scenario, execution: Execution) -> Run {
     }
     if !is_satisfied {
         run.object(Objection::UnsatisfiedPart);
+    }
+    let is_skipped = |assertion: &Assertion| assertion.skip_reason.is_some();
+    if run.assertions.is_empty() && scenario.expect.iter().any(is_skipped) {
+        run.object(Objection::AllSkipped);
     }
     run
 }

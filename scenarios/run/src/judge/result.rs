@@ -59,6 +59,9 @@ pub enum Objection {
     /// A limit ended a run without a stated `stop.at` before its last request or fault.
     #[display("a limit ended the run before its last request or fault")]
     UnreachedInput,
+    /// A run in real time can check none of the assertions.
+    #[display("every assertion was skipped")]
+    AllSkipped,
     /// The user stopped the run.
     #[display("the run was interrupted")]
     Interrupted,

@@ -108,7 +108,7 @@ impl<'a> FaultPlanner<'a> {
         let mut nodes = set.resolve(self.scenario.nodes, || {
             unreachable!("the random sets should have been sampled")
         });
-        nodes.retain(|node| Some(*node) != self.scenario.protocol.roles.fault_exempt);
+        nodes.retain(|node| Some(*node) != self.scenario.protocol.roles.fault_exempt());
         nodes
     }
 
@@ -283,7 +283,7 @@ impl<'a> FaultPlanner<'a> {
     }
 
     fn add_partition(&self, partition: NetworkPartition, list: &mut Vec<sim::Fault>) {
-        let partition = match self.scenario.protocol.roles.fault_exempt {
+        let partition = match self.scenario.protocol.roles.fault_exempt() {
             Some(node) => NetworkPartition::Except(node, Box::new(partition)),
             None => partition,
         };
@@ -305,9 +305,7 @@ impl<'a> FaultPlanner<'a> {
     /// otherwise a crash.
     fn stop_effect(&self, node: NodeId) -> FaultEffect {
         let protocol = &self.scenario.protocol;
-        let crashes =
-            protocol.roles.kill_crashes_requesters && protocol.roles.accepts_requests(node);
-        if protocol.entry.info.supports_fault("Kill") && !crashes {
+        if protocol.entry.info.supports_fault("Kill") && !protocol.roles.crashes_when_killed(node) {
             FaultEffect::Kill
         } else {
             FaultEffect::crash(false)
@@ -340,11 +338,10 @@ impl<'a> FaultPlanner<'a> {
             let mut stop = self.trigger(if is_triggered { target.node() } else { None });
             if let sim::Trigger::At(first) = stop {
                 let start = first.saturating_add(period.saturating_mul(position));
-                let mut delays = self.scenario.protocol.roles.discovery_delays.iter();
-                if let Some((_, delay)) = delays.find(|(nodes, _)| nodes.contains(&node.0))
+                if let Some(delay) = self.scenario.protocol.roles.discovery_delay(node)
                     && drain > SimDuration::ZERO
                 {
-                    let noticed = sim::Trigger::At(start.saturating_add(*delay));
+                    let noticed = sim::Trigger::At(start.saturating_add(delay));
                     let duration = FaultDuration::For(drain.saturating_add(downtime.0));
                     add(&Target::Network, FaultEffect::Drain(node), &noticed, duration);
                 }
@@ -502,6 +499,7 @@ impl<'a> FaultPlanner<'a> {
                 let sides = [first, second].map(|it| resolve(it).unwrap_or_default());
                 byzantine::ByzantineBehavior::Twins { sides }
             }
+            BehaviorSpec::Own {} => byzantine::ByzantineBehavior::Own,
             BehaviorSpec::Flood { copies, kinds } => byzantine::ByzantineBehavior::Flood {
                 kinds: kinds.clone(),
                 copies: u32::try_from(copies - 1).unwrap_or(u32::MAX),

@@ -106,14 +106,9 @@ fn fault_notes(scenario: &Scenario, run: &Run) -> Vec<Note> {
             notes.push(Note::FiredAfterStop { fault, description });
         }
     }
-    if let Some(TooManyFaulty { faulty, tolerance }) = run.too_many_faulty {
-        notes.push(Note::TooManyFaulty {
-            faulty,
-            nodes: scenario.nodes,
-            protocol: scenario.protocol_brief.clone(),
-            tolerated: tolerance.max_faulty,
-            rule: tolerance.rule.to_string(),
-        });
+    if let Some(TooManyFaulty { faulty, nodes, tolerated, rule }) = run.too_many_faulty.clone() {
+        let protocol = scenario.protocol_brief.clone();
+        notes.push(Note::TooManyFaulty { faulty, nodes, protocol, tolerated, rule });
     }
     notes
 }

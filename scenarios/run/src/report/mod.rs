@@ -111,13 +111,16 @@ pub struct RunReport {
     pub reproduce: String,
 }
 
-/// An assertion whose `where` condition is false.
+/// An assertion whose `where` condition is false, or that this kind of run cannot check.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct SkippedAssertion {
     /// The text of the assertion.
     pub expect: String,
     /// The text of the condition.
     pub condition: String,
+    /// The reason, unless it is the condition.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reason: Option<String>,
 }
 
 /// The difference between a run and its stored snapshot.
@@ -234,6 +237,7 @@ impl RunReport {
         let skipped = skipped.map(|it| SkippedAssertion {
             expect: it.text.clone(),
             condition: it.condition.as_ref().map(|it| it.0.clone()).unwrap_or_default(),
+            reason: it.skip_reason.map(str::to_owned),
         });
         let faults = Vec::from_iter(run.faults.iter().map(|fault| FaultSummary {
             id: fault.id.clone(),

@@ -351,11 +351,9 @@ impl Text<'_> {
         }
         for skipped in &self.report.skipped {
             let sign = self.emphasize(Emphasis::Faint, "–");
-            rows.push((
-                sign,
-                escaped(&skipped.expect),
-                format!("skipped: where {}", escaped(&skipped.condition)),
-            ));
+            let condition = || format!("where {}", escaped(&skipped.condition));
+            let reason = skipped.reason.as_deref().map_or_else(condition, escaped);
+            rows.push((sign, escaped(&skipped.expect), format!("skipped: {reason}")));
         }
         let widths = rows.iter().map(|(_, expect, _)| expect.chars().count());
         let width = widths.filter(|it| *it <= ASSERTION_WIDTH).max().unwrap_or(0);

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use format::{FaultDefinition, FaultDuration, FaultKind, Scenario};
 use kernel::id::NodeId;
-use kernel::protocol_spec::FaultTolerance;
+use kernel::protocol_spec::{FaultAssumptions, RoleBudget};
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 use run::Run;
@@ -22,6 +22,8 @@ pub(crate) struct FaultBudget {
     pub(crate) is_overridden: bool,
     /// The nodes that may be faulty.
     candidates: Vec<u32>,
+    /// The limits of the roles, raised to what the run without random faults needs.
+    roles: Vec<RoleBudget>,
     /// The nodes that are unavailable in the run without random faults.
     spent: BTreeSet<NodeId>,
 }
@@ -35,17 +37,25 @@ impl FaultBudget {
                 max_faulty: chosen.min(nodes),
                 is_overridden: true,
                 candidates: (0..nodes).collect(),
+                roles: Vec::new(),
                 spent: BTreeSet::new(),
             };
         }
-        let tolerance = scenario.fault_assumptions().tolerance;
-        let may_fail = |node: &u32| tolerance.is_none_or(|it| it.may_fail(NodeId(*node)));
-        let max_faulty = |it: FaultTolerance| it.max_faulty;
+        let FaultAssumptions { tolerance, budgets: mut roles, .. } = scenario.fault_assumptions();
+        let is_essential = |node: &u32| {
+            roles.iter().any(|role| role.max_faulty == 0 && role.contains(NodeId(*node)))
+        };
+        let candidates = (0..nodes).filter(|node| !is_essential(node)).collect();
+        let spent = baseline.unavailable_nodes.clone();
+        for role in &mut roles {
+            role.max_faulty = role.max_faulty.max(role.count(&spent));
+        }
         FaultBudget {
-            max_faulty: tolerance.map_or(nodes.saturating_sub(1), max_faulty),
+            max_faulty: tolerance.map_or(nodes.saturating_sub(1), |total| total.max_faulty),
             is_overridden: false,
-            candidates: (0..nodes).filter(may_fail).collect(),
-            spent: baseline.unavailable_nodes.clone(),
+            candidates,
+            roles,
+            spent,
         }
     }
 
@@ -56,15 +66,20 @@ impl FaultBudget {
         let is_spent = |node: &u32| self.spent.contains(&NodeId(*node));
         let mut candidates = self.candidates.clone();
         let mut selected = Vec::new();
+        let mut faulty = self.spent.clone();
         for _ in 0..rng.random_range(1..=self.max_faulty) {
             if spare == 0 {
                 candidates.retain(is_spent);
+            }
+            for role in self.roles.iter().filter(|role| role.count(&faulty) >= role.max_faulty) {
+                candidates.retain(|node| is_spent(node) || !role.contains(NodeId(*node)));
             }
             if candidates.is_empty() {
                 break;
             }
             let node = candidates.swap_remove(rng.random_range(0..candidates.len()));
             spare -= usize::from(!is_spent(&node));
+            faulty.insert(NodeId(node));
             selected.push(node);
         }
         selected
@@ -84,7 +99,10 @@ impl FaultBudget {
         let is_added = |position: &usize| (first_added..scenario.faults.len()).contains(position);
         let mut excess: BTreeSet<usize> =
             run.excess_crashes.iter().map(|it| it.index()).filter(is_added).collect();
-        if excess.is_empty() && run.unavailable_nodes.len() > self.max_faulty as usize {
+        let unavailable = &run.unavailable_nodes;
+        let is_exceeded = unavailable.len() > self.max_faulty as usize
+            || self.roles.iter().any(|role| role.is_exceeded_by(unavailable));
+        if excess.is_empty() && is_exceeded {
             let fired = run.faults.iter().filter(|it| it.has_fired()).map(|it| it.number.index());
             let mut added = fired.filter(is_added);
             excess.extend(added.rfind(|it| makes_node_faulty(&scenario.faults[*it])));

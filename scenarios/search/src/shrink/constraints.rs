@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use format::{Environment, Scenario};
+use format::{Environment, NodeSet, Scenario};
 use kernel::protocol_spec::FaultModel;
 use kernel::time::SimDuration;
 use registry::marks::LONG_TIMEOUT;
@@ -49,6 +49,8 @@ pub(super) struct Constraints {
     early_faults: usize,
     /// Whether enough nodes were available for progress, and the failure is a lack of it.
     requires_available_nodes: bool,
+    /// See [`own_attackers`].
+    own_attackers: Option<(u32, Vec<NodeSet>)>,
     /// The original scenario, if it has upgrades.
     upgrade_plan: Option<Scenario>,
 }
@@ -85,6 +87,7 @@ impl Constraints {
             is_liveness: failure.is_liveness(),
             stalled_property: (failure.is_liveness() && !is_late(run, &failure.property))
                 .then(|| failure.property.clone()),
+            own_attackers: own_attackers(scenario),
             upgrade_plan: (scenario.faults.iter().any(|it| it.kind.is_upgrade()))
                 .then(|| scenario.clone()),
         }
@@ -103,6 +106,7 @@ impl Constraints {
             !self.marks.contains(*name) && (is_warning || self.is_liveness && *name == LONG_TIMEOUT)
         };
         (self.allows_too_many_faulty || run.too_many_faulty.is_none())
+            && self.own_attackers == own_attackers(candidate)
             && self.nodes_per_faulty * run.faulty_nodes.len() < candidate.nodes as usize
             && (!self.requires_byzantine_bound || tolerates_under_a_third(candidate))
             && (!self.requires_fault_free_run || is_fault_free(run))
@@ -112,6 +116,14 @@ impl Constraints {
             && !run.marks.keys().any(is_new_warning)
             && self.stalled_property.as_ref().is_none_or(|it| !is_late(run, it))
     }
+}
+
+/// Returns the size of the cluster and the nodes with `behavior: Own`, if there are any. Their code
+/// can select them by number or by position, so no node can be removed without moving a mark.
+fn own_attackers(scenario: &Scenario) -> Option<(u32, Vec<NodeSet>)> {
+    let marked = scenario.faults.iter().filter_map(|fault| fault.kind.own_attackers());
+    let marked = Vec::from_iter(marked.cloned());
+    (!marked.is_empty()).then_some((scenario.nodes, marked))
 }
 
 /// Returns whether `property` was violated by an obligation that was met after its deadline.
@@ -127,8 +139,7 @@ fn count_faults_before(scenario: &Scenario, time: SimDuration) -> usize {
 
 /// Returns whether the protocol tolerates the nodes that are faulty or cut off permanently.
 fn has_available_nodes(scenario: &Scenario, run: &Run) -> bool {
-    let tolerance = scenario.fault_assumptions().tolerance;
-    tolerance.is_none_or(|it| run.unavailable_nodes.len() <= it.max_faulty as usize)
+    scenario.fault_assumptions().tolerates(&run.unavailable_nodes)
 }
 
 fn tolerates_under_a_third(scenario: &Scenario) -> bool {

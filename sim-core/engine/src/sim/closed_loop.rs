@@ -143,7 +143,7 @@ impl ClosedLoops {
                 self.outstanding.insert((node, id, latest), request);
                 None
             }
-            Correlation::Finished(id) => {
+            Correlation::Finished(id) | Correlation::FinishedAll(id) => {
                 let (&key, _) =
                     self.outstanding.range((node, id, 0)..=(node, id, u64::MAX)).next()?;
                 self.outstanding.remove(&key)
@@ -179,9 +179,12 @@ impl ClosedLoops {
         workload: &Workload,
         scheduler: &mut Scheduler,
     ) {
-        if let Some((job, issued)) = self.correlate(node, correlation) {
+        while let Some((job, issued)) = self.correlate(node, correlation) {
             self.end_wait(node, (job, issued), scheduler.now());
             self.think(node, job, Some(issued), workload, scheduler);
+            if !matches!(correlation, Correlation::FinishedAll(_)) {
+                break;
+            }
         }
     }
 

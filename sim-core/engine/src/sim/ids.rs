@@ -37,6 +37,8 @@ index_types! {
     IndicationSlot,
     /// The slot of a disk write in the cluster.
     WriteSlot,
+    /// The slot of a probe in the cluster.
+    ProbeSlot,
     /// The slot of a message's metadata in the network.
     EnvelopeSlot,
     /// The slot of a message copy that is passing through queues.

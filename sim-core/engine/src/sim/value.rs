@@ -7,7 +7,7 @@ use kernel::canonical::digest;
 use kernel::wire;
 use serde::Serialize;
 
-use super::ids::{IndicationSlot, PayloadSlot, RequestSlot, TimerSlot, WriteSlot};
+use super::ids::{IndicationSlot, PayloadSlot, ProbeSlot, RequestSlot, TimerSlot, WriteSlot};
 
 /// A reference to a protocol-specific value: a slot in the slab that stores values of that kind.
 /// The holder of the last reference must free the slot.
@@ -23,6 +23,8 @@ pub enum ValueRef {
     Indication(IndicationSlot),
     /// A write to stable storage.
     Write(WriteSlot),
+    /// A value for the checker of one property.
+    Probe(ProbeSlot),
 }
 
 impl ValueRef {
@@ -41,6 +43,12 @@ impl ValueRef {
     /// Returns the slot of an indication, and panics for another kind of value.
     pub fn indication(self) -> IndicationSlot {
         let ValueRef::Indication(slot) = self else { panic!("{self:?} has the wrong kind") };
+        slot
+    }
+
+    /// Returns the slot of a probe, and panics for another kind of value.
+    pub fn probe(self) -> ProbeSlot {
+        let ValueRef::Probe(slot) = self else { panic!("{self:?} has the wrong kind") };
         slot
     }
 

@@ -4,6 +4,7 @@
 mod adversary;
 mod host;
 mod link;
+mod probes;
 mod state;
 
 pub use adversary::{Adversary, Twin};
@@ -12,4 +13,5 @@ pub use link::{
     LinkEvent, LinkLog, LinkMessage, LinkReports, LinkState, NeededWords, PeerFilter,
     Retransmissions, SendQueues,
 };
+pub use probes::{Probe, ProbeSource, Probes};
 pub use state::StatePart;

@@ -5,12 +5,13 @@ use core::hash::{Hash, Hasher};
 use core::ops::Range;
 use std::rc::Rc;
 
-use super::{Context, Invariants, Node, Role, roles};
+use super::{Context, Invariants, Node};
 use crate::either::Either;
 use crate::id::{MsgIdGenerator, NodeId};
 use crate::invariant::Invariant;
 use crate::port::{Arrival, Link};
 use crate::protocol::{Effects, Event, Protocol, StateSummary};
+use crate::protocol_spec::{Role, roles};
 use crate::roles::EitherPort;
 
 /// The part of a node that never changes.
@@ -24,8 +25,8 @@ impl<N: Node> Configuration<N> {
     #[track_caller]
     pub(super) fn members(&self, name: &str, nodes: u32) -> Range<u32> {
         let mut assigned = roles::assign(&self.roles, nodes);
-        let Some((_, members)) = assigned.find(|(role, _)| role.name == name) else {
-            let names = Vec::from_iter(self.roles.iter().map(|role| role.name));
+        let Some((_, members)) = assigned.find(|(role, _)| role.name() == name) else {
+            let names = Vec::from_iter(self.roles.iter().map(Role::name));
             panic!("{} has no role `{name}`; `fn roles` returns {names:?}", N::INFO.name)
         };
         members

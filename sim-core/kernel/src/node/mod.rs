@@ -12,7 +12,6 @@ mod measured;
 #[doc(hidden)] // For `#[defaults]`.
 pub mod omitted;
 mod recipients;
-mod roles;
 mod spec;
 mod state;
 
@@ -22,17 +21,16 @@ use crate::disk::Disk;
 use crate::id::NodeId;
 use crate::port::{Guarantee, Ind, Payload, Port, Req};
 use crate::protocol::{StateSummary, TimerId};
-use crate::protocol_spec::{FaultAssumptions, HasSpec, Layers, Properties, ProtocolInfo};
+use crate::protocol_spec::{FaultAssumptions, HasSpec, Layers, Properties, ProtocolInfo, Role};
 use crate::settings::Settings;
 
 pub use below::Below;
 pub use context::Context;
 pub use harness::harness;
-pub use invariants::{Cluster, Invariants, Outcome};
+pub use invariants::{Cluster, Declared, Invariants, Outcome};
 pub use layer::Layer;
 pub use measured::Measured;
 pub use recipients::Recipients;
-pub use roles::Role;
 pub use spec::Spec;
 pub use state::State;
 
@@ -156,12 +154,13 @@ pub trait Node: State + HasSpec {
     }
 
     /// Returns the faults that the protocol tolerates, such as
-    /// `FaultTolerance::majority(nodes).into()`. By default, all nodes but one may crash.
+    /// `FaultTolerance::majority(nodes).into()`. By default, all nodes but one may crash, within the
+    /// [limits of their roles](Role::faulty).
     fn fault_assumptions(_settings: &Self::Settings, _nodes: u32) -> FaultAssumptions {
         FaultAssumptions::default()
     }
 
-    /// Declares predicates on the states and disks of the nodes.
+    /// Declares predicates on the states, disks and messages of the nodes.
     fn invariants(_invariants: &mut Invariants<Self>) {}
 
     /// Declares properties of the requests and outputs.

@@ -2,22 +2,21 @@
 
 use core::fmt;
 
-use super::{Node, roles};
+use super::Node;
 use crate::id::NodeId;
 use crate::protocol_spec::{
-    FaultAssumptions, Layers, Properties, ProtocolInfo, ProtocolSpec, Roles,
+    FaultAssumptions, Layers, Properties, ProtocolInfo, ProtocolSpec, Role,
 };
 use crate::settings::{MarkInfo, Reader, Settings};
 
 /// The [`ProtocolSpec`] of the node `N`. The functions that take a protocol find it from `N`.
 pub struct Spec<N: Node> {
     settings: N::Settings,
-    roles: Roles,
 }
 
 impl<N: Node> Clone for Spec<N> {
     fn clone(&self) -> Self {
-        Spec { settings: self.settings.clone(), roles: self.roles.clone() }
+        Spec { settings: self.settings.clone() }
     }
 }
 
@@ -31,10 +30,7 @@ impl<N: Node> Settings for Spec<N> {
     const MARKS: &'static [MarkInfo] = N::Settings::MARKS;
 
     fn read(reader: &mut dyn Reader) -> Self {
-        let settings = N::Settings::read(reader);
-        // Placeholders need not make sense to the node's code.
-        let declared = if reader.is_describing() { Vec::new() } else { N::roles(&settings) };
-        Spec { settings, roles: roles::resolve(&declared, reader) }
+        Spec { settings: N::Settings::read(reader) }
     }
 
     fn expect_duplicates(&mut self) {
@@ -51,8 +47,8 @@ impl<N: Node> ProtocolSpec for Spec<N> {
         N::protocol(self.settings, node)
     }
 
-    fn roles(&self) -> Roles {
-        self.roles.clone()
+    fn roles(&self) -> Vec<Role> {
+        N::roles(&self.settings)
     }
 
     fn fault_assumptions(&self, nodes: u32) -> FaultAssumptions {

@@ -18,6 +18,7 @@ impl<'a, P: Port> Observation<'a, P> {
             Observation::Indicated(node, payload) => {
                 Observation::Indicated(node, indication(payload)?)
             }
+            Observation::Probed(node, probe) => Observation::Probed(node, probe),
             Observation::Absent(node) => Observation::Absent(node),
             Observation::Crashed(node, kind) => Observation::Crashed(node, kind),
             Observation::Recovered(node) => Observation::Recovered(node),

@@ -70,6 +70,7 @@ impl FailurePattern {
         match *observation {
             Observation::Requested(..)
             | Observation::Indicated(..)
+            | Observation::Probed(..)
             | Observation::Disrupted(..)
             | Observation::WindowStart(_)
             | Observation::AlternativeRequest(_)

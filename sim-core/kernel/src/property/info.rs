@@ -38,6 +38,9 @@ pub struct PropertyInfo {
     /// `stormglass explore` rejects such a property. The deadline of a liveness property does not
     /// count.
     pub is_timed: bool,
+    /// Whether the property is an invariant that reads the nodes' clocks. An exploration and a
+    /// real-time run skip it, because they lack those clocks.
+    pub reads_clocks: bool,
     /// Whether the delivery of a forged message would violate the property. A blocked forgery then
     /// exercises it.
     pub detects_forgery: bool,
@@ -58,6 +61,7 @@ impl PropertyInfo {
             description,
             attribution: Attribution::Node,
             is_timed: false,
+            reads_clocks: false,
             detects_forgery: false,
         }
     }

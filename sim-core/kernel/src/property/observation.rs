@@ -1,5 +1,6 @@
 //! The events that checkers observe.
 
+use crate::driver::Probe;
 use crate::id::NodeId;
 use crate::port::{Ind, Port, Req};
 use crate::time::SimTime;
@@ -11,6 +12,9 @@ pub enum Observation<'a, P: Port> {
     Requested(NodeId, &'a Req<P>),
     /// The node emitted an indication through the port.
     Indicated(NodeId, &'a Ind<P>),
+    /// The node is about to send a message, or a predicate on its state has changed. Only the
+    /// property that the probe names receives it.
+    Probed(NodeId, &'a Probe),
     /// The node left the group or has not joined yet. A `Crashed` observation for the node always
     /// follows, but that observation does not count as a crash.
     Absent(NodeId),
@@ -53,12 +57,25 @@ impl<P: Port> Clone for Observation<'_, P> {
 impl<P: Port> Copy for Observation<'_, P> {}
 
 impl<P: Port> Observation<'_, P> {
+    /// Returns the node that must be honest for this event to oblige the system, or
+    /// [`NodeId::ALL`] for a fault. See [`Ledger::open_for_system`](super::Ledger::open_for_system).
+    #[must_use]
+    pub const fn reporter(self) -> NodeId {
+        match self {
+            Observation::Requested(node, _)
+            | Observation::Indicated(node, _)
+            | Observation::Probed(node, _) => node,
+            _ => NodeId::ALL,
+        }
+    }
+
     /// Returns the node at which the event occurred, unless it concerns the whole system.
     #[must_use]
     pub const fn node(self) -> Option<NodeId> {
         match self {
             Observation::Requested(node, _)
             | Observation::Indicated(node, _)
+            | Observation::Probed(node, _)
             | Observation::Absent(node)
             | Observation::Crashed(node, _)
             | Observation::Recovered(node)

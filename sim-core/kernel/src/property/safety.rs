@@ -101,7 +101,7 @@ where
         self.failures.observe(moment, observation);
         if matches!(
             *observation,
-            Observation::Indicated(node, _) if self.failures.is_byzantine(node)
+            Observation::Indicated(node, _) | Observation::Probed(node, _) if self.failures.is_byzantine(node)
         ) {
             return Ok(());
         }

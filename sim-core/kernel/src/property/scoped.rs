@@ -29,6 +29,8 @@ pub struct Scoped<P: Port> {
     /// The test for a result, if the property has obligations.
     is_result: Ignored<Option<IsResult<P>>>,
     nodes_with_results: Ignored<NodeSet>,
+    /// The name of the property, if it receives probes.
+    probed: Ignored<Option<&'static str>>,
 }
 
 impl<P: Port> Scoped<P> {
@@ -57,7 +59,14 @@ impl<P: Port> Scoped<P> {
             discarded: None,
             is_result: Ignored(judge.map(|()| is_result)),
             nodes_with_results: Ignored::default(),
+            probed: Ignored(None),
         }
+    }
+
+    /// Lets the checker observe the probes for the property with this name.
+    #[must_use]
+    pub fn receiving_probes(self, property: &'static str) -> Self {
+        Scoped { probed: Ignored(Some(property)), ..self }
     }
 
     /// Returns a violation as an error if it counts.
@@ -98,6 +107,11 @@ impl<P: Port> Property<P> for Scoped<P> {
         moment: Moment,
         observation: &Observation<'_, P>,
     ) -> Result<(), Violation> {
+        if let Observation::Probed(_, probe) = *observation
+            && *self.probed != Some(probe.property)
+        {
+            return Ok(());
+        }
         if let Observation::Indicated(node, indication) = *observation
             && let Some(is_result) = *self.is_result
             && !self.nodes_with_results.contains(node)

@@ -56,6 +56,7 @@
 
 mod hooks;
 
+use core::any::TypeId;
 use core::fmt::{Debug, Display};
 use core::hash::Hash;
 
@@ -64,6 +65,7 @@ use serde::de::DeserializeOwned;
 
 use super::beside::Beside;
 use super::disk::{Boot, Disk};
+use super::driver::Probe;
 use super::env::Env;
 use super::id::NodeId;
 use super::interface::InterfaceOutput;
@@ -266,6 +268,8 @@ pub enum Effect<P: Protocol> {
     Gauge(&'static str, u64),
     /// Adds a value to a named distribution.
     Sample(&'static str, SampleValue),
+    /// Shows a message or the value of a predicate to a property. Pass it on unchanged.
+    Probe(Box<Probe>),
 }
 
 /// The value of an [`Effect::Sample`]: a finite number.
@@ -342,6 +346,11 @@ impl<P: Protocol, E: Emit<P>> Effects<P> for E {}
 pub trait Effects<P: Protocol>: Emit<P> {
     /// Sends a request to the layer below.
     fn request(&mut self, request: Req<P::Needs>) {
+        // The probe comes first, because a crash can stop the send after any copy.
+        if self.env_ref().probes.reads_requests() {
+            let probes = self.env_ref().probes.of_request(TypeId::of::<P>(), &request);
+            emit_probes::<P>(&mut &mut *self, probes);
+        }
         self.emit(Effect::Request(request));
     }
 
@@ -350,7 +359,7 @@ pub trait Effects<P: Protocol>: Emit<P> {
     where
         P::Needs: Port<Request = Transmit<M>>,
     {
-        self.emit(Effect::Request(Transmit { to: to.into(), msg }));
+        self.request(Transmit { to: to.into(), msg });
     }
 
     /// Sends an indication to the layer above.
@@ -514,6 +523,14 @@ pub trait Effects<P: Protocol>: Emit<P> {
         Self: Sized,
     {
         MappedEffects { fx: self, outer }
+    }
+}
+
+#[cold]
+#[inline(never)]
+fn emit_probes<P: Protocol>(fx: &mut dyn Emit<P>, probes: Vec<Probe>) {
+    for probe in probes {
+        fx.emit(Effect::Probe(Box::new(probe)));
     }
 }
 

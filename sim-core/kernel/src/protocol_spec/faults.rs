@@ -1,5 +1,8 @@
 //! The faults that a protocol tolerates.
 
+use core::ops::Range;
+use std::collections::BTreeSet;
+
 use crate::id::NodeId;
 
 /// The limits on the faults under which a configured protocol keeps its guarantees. A
@@ -12,7 +15,51 @@ pub struct FaultAssumptions {
     /// The mark that ends the recovery of a restarted node, if the node counts as faulty until
     /// then.
     pub recovery_mark: Option<&'static str>,
+    /// The limits of the [roles](super::Role::faulty), which apply in addition to `tolerance`. A
+    /// scenario fills them in.
+    pub budgets: Vec<RoleBudget>,
+    /// The number of nodes of which fewer than a third may be Byzantine by default, unless that is
+    /// all of them.
+    #[doc(hidden)] // For the adapters.
+    pub replicas: Option<u32>,
     exclusions: Vec<(FaultFamily, &'static str)>,
+}
+
+/// The number of nodes of one role that may be faulty.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RoleBudget {
+    /// The name of the role.
+    pub role: String,
+    /// The nodes that count.
+    pub nodes: Vec<Range<u32>>,
+    /// The maximum number of faulty ones among them.
+    pub max_faulty: u32,
+}
+
+impl RoleBudget {
+    /// Returns the number of nodes.
+    #[must_use]
+    pub fn size(&self) -> u32 {
+        self.nodes.iter().map(|range| range.end - range.start).sum()
+    }
+
+    /// Returns whether a node counts in this budget.
+    #[must_use]
+    pub fn contains(&self, node: NodeId) -> bool {
+        self.nodes.iter().any(|range| range.contains(&node.0))
+    }
+
+    /// Returns the number of `nodes` that count in this budget.
+    #[must_use]
+    pub fn count(&self, nodes: &BTreeSet<NodeId>) -> u32 {
+        nodes.iter().map(|node| u32::from(self.contains(*node))).sum()
+    }
+
+    /// Returns whether too many of the role's nodes are among the `faulty` ones.
+    #[must_use]
+    pub fn is_exceeded_by(&self, faulty: &BTreeSet<NodeId>) -> bool {
+        self.count(faulty) > self.max_faulty
+    }
 }
 
 impl FaultAssumptions {
@@ -29,6 +76,13 @@ impl FaultAssumptions {
     pub fn claims_restarts(&self) -> bool {
         let rule = self.tolerance.map(|tolerance| tolerance.rule);
         rule == Some(FaultTolerance::ALL_RESTART.rule) || self.recovery_mark.is_some()
+    }
+
+    /// Returns whether these nodes may be faulty together.
+    #[must_use]
+    pub fn tolerates(&self, faulty: &BTreeSet<NodeId>) -> bool {
+        self.tolerance.is_none_or(|total| faulty.len() <= total.max_faulty as usize)
+            && !self.budgets.iter().any(|budget| budget.is_exceeded_by(faulty))
     }
 
     /// Removes the exclusion of a family.
@@ -105,20 +159,11 @@ pub struct FaultTolerance {
     pub max_faulty: u32,
     /// The bound in textbook notation, such as `n > 3f`.
     pub rule: &'static str,
-    /// The inclusive range of nodes that may be faulty. All other nodes must be correct.
-    pub faultable_nodes: (u32, u32),
 }
 
 impl FaultTolerance {
-    /// The range that allows any node to be faulty.
-    pub const ANY_NODE: (u32, u32) = (0, u32::MAX);
-
     /// The fault tolerance of a protocol that needs every node to be correct.
-    pub const NO_CRASH: FaultTolerance = FaultTolerance {
-        max_faulty: 0,
-        rule: "no crashes",
-        faultable_nodes: FaultTolerance::ANY_NODE,
-    };
+    pub const NO_CRASH: FaultTolerance = FaultTolerance { max_faulty: 0, rule: "no crashes" };
 
     /// The fault tolerance of a protocol that survives restarts, but no permanent crash. It implies the
     /// crash-recovery model.
@@ -128,17 +173,7 @@ impl FaultTolerance {
     /// Returns the fault tolerance of a protocol that needs a correct majority of `nodes`.
     #[must_use]
     pub const fn majority(nodes: u32) -> FaultTolerance {
-        FaultTolerance {
-            max_faulty: nodes.saturating_sub(1) / 2,
-            rule: "n > 2f",
-            faultable_nodes: FaultTolerance::ANY_NODE,
-        }
-    }
-
-    /// Returns whether `node` is allowed to be faulty.
-    #[must_use]
-    pub const fn may_fail(&self, node: NodeId) -> bool {
-        self.faultable_nodes.0 <= node.0 && node.0 <= self.faultable_nodes.1
+        FaultTolerance { max_faulty: nodes.saturating_sub(1) / 2, rule: "n > 2f" }
     }
 }
 

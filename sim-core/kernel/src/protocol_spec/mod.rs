@@ -8,26 +8,28 @@ mod hosting;
 mod info;
 mod instrumentation;
 mod properties;
-mod roles;
+pub(crate) mod roles;
 
 use core::fmt::Debug;
 
+use super::driver::ProbeSource;
 use super::id::NodeId;
+use super::invariant::Invariant;
 use super::port::{Guarantee, Link, Payload, Port, Req};
 use super::protocol::Protocol;
 use super::settings::{Reader, Settings, Variation};
 
 pub use super::permit::{Permit, Trust};
 pub use declarations::Declarations;
-pub use faults::{FaultAssumptions, FaultFamily, FaultModel, FaultTolerance};
+pub use faults::{FaultAssumptions, FaultFamily, FaultModel, FaultTolerance, RoleBudget};
 pub use final_phase::{FinalPhase, FinalStep, RecoverySchedule};
 pub use hosting::{
     ExternalProgram, ForeignPanic, HostContext, Hosting, HostingError, ProgramFailure, Terminal,
 };
 pub use info::{MessageComplexity, MessageCost, ProtocolInfo, Shorthand, Template};
 pub use instrumentation::{Instrumentation, Label, LabeledGraph, LabeledValues, MetricLabels};
-pub use properties::{Checks, Obligations, Properties};
-pub use roles::Roles;
+pub use properties::{Checks, Obligations, Properties, SystemObligations};
+pub use roles::{Role, Roles};
 
 /// A type that stands for a protocol in scenarios: a [`Node`](crate::node::Node) with `#[defaults]`,
 /// or a [`ProtocolSpec`].
@@ -71,9 +73,9 @@ pub trait ProtocolSpec: Settings + Clone + Debug + Send + Sync + 'static {
         FaultAssumptions::default()
     }
 
-    /// Returns the roles of the nodes. By default, all nodes accept requests.
-    fn roles(&self) -> Roles {
-        Roles::default()
+    /// Returns the roles, in the order of their nodes. By default, all nodes are equal.
+    fn roles(&self) -> Vec<Role> {
+        Vec::new()
     }
 
     /// Returns the way in which the nodes run third-party code, if they do.
@@ -102,6 +104,18 @@ pub trait ProtocolSpec: Settings + Clone + Debug + Send + Sync + 'static {
     /// Adds the protocol's own properties to those of the port, with [`Properties::safety`] and
     /// [`Properties::liveness`].
     fn properties(&self, _properties: &mut Properties<Self::Port>) {}
+
+    /// Returns the invariants of code in another language, which the types of its layers lack.
+    #[doc(hidden)] // For the adapters.
+    fn declared_invariants(&self) -> Vec<Invariant> {
+        Vec::new()
+    }
+
+    /// Returns the probes that the [properties](ProtocolSpec::properties) of such code need.
+    #[doc(hidden)] // For the adapters.
+    fn declared_probes(&self) -> Vec<ProbeSource> {
+        Vec::new()
+    }
 
     /// Returns the generator of the final operations, if [`ProtocolInfo::has_final_phase`] is set.
     fn final_phase(&self, _schedule: RecoverySchedule) -> Option<Box<dyn FinalPhase<Self::Port>>> {

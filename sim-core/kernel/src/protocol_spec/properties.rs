@@ -66,7 +66,8 @@ impl<P: Port> Properties<P> {
         self.add(PropertySpec::new(info, move |overlay| {
             let (rule, nodes) = (rule.clone(), overlay.nodes());
             Guarded(always::<P, S>("check", state.clone(), move |state, context, &observation| {
-                let mut checks = Checks { has_checked: false, violation: None, nodes };
+                let mut checks =
+                    Checks { has_checked: false, violation: None, subject: None, nodes };
                 rule(state, observation, &mut checks);
                 context.count_if(checks.has_checked);
                 let description = match (checks.violation, observation) {
@@ -74,7 +75,10 @@ impl<P: Port> Properties<P> {
                     (Some(text), Observation::Indicated(_, output)) => {
                         Description::about(output, text)
                     }
-                    (Some(text), _) => text.into(),
+                    (Some(text), _) => match checks.subject {
+                        Some(subject) => Description::about(subject, text),
+                        None => text.into(),
+                    },
                 };
                 context.violation(observation.node().as_slice(), description)
             }))
@@ -132,6 +136,58 @@ impl<P: Port> Properties<P> {
             ))
         }));
     }
+
+    /// Declares a liveness property of the whole system, asserted as `eventually name within 1s`.
+    ///
+    /// It is like [`Properties::liveness`], but no node owns its [obligations](SystemObligations),
+    /// so no crash waives them. Limit the faults of the [roles](super::Role::correct) that must meet
+    /// them.
+    ///
+    /// # Examples
+    ///
+    /// ```
+    /// use stormglass::prelude::*;
+    ///
+    /// # #[payload]
+    /// # enum Request { Submit }
+    /// fn properties(properties: &mut Properties<Interface<Request, u32>>) {
+    ///     let description = "Every acknowledged job ends.";
+    ///     properties.system_liveness("job_ends", description, (), |(), event, pending| match event {
+    ///         Indicated(_, Response(_, job)) => pending.require(*job),
+    ///         Indicated(_, Notification(job)) => pending.meet(*job),
+    ///         _ => (),
+    ///     });
+    /// }
+    /// ```
+    pub fn system_liveness<S, K>(
+        &mut self,
+        name: &'static str,
+        description: &'static str,
+        state: S,
+        rule: impl Fn(&mut S, Observation<'_, P>, &mut SystemObligations<'_, K>) + Clone + 'static,
+    ) where
+        S: Clone + Eq + Hash + 'static,
+        K: Clone + Ord + Hash + Display + 'static,
+    {
+        let info = PropertyInfo::new(name, PropertyKind::Liveness, description).cross_node();
+        self.add(PropertySpec::new(info, move |overlay| {
+            let (rule, nodes) = (rule.clone(), overlay.nodes());
+            Guarded(leads_to::<P, K, (), S>(
+                "obligation",
+                state.clone(),
+                move |ledger, state, &observation| {
+                    let reporter = observation.reporter();
+                    rule(state, observation, &mut SystemObligations { ledger, reporter, nodes });
+                },
+                |unmet| {
+                    let key = unmet.key;
+                    let status =
+                        unmet.status.describe(&format!("got {key}"), &format!("did not get {key}"));
+                    Description::about(key, format!("the system {status}"))
+                },
+            ))
+        }));
+    }
 }
 
 /// The conditions that a [safety property](Properties::safety) states about one observation.
@@ -139,6 +195,8 @@ impl<P: Port> Properties<P> {
 pub struct Checks {
     has_checked: bool,
     violation: Option<String>,
+    /// The value that the violation is about, unless that is an output.
+    subject: Option<String>,
     nodes: u32,
 }
 
@@ -150,6 +208,11 @@ impl Checks {
         if !condition {
             self.violation.get_or_insert_with(|| message.to_string());
         }
+    }
+
+    /// Names the value that a violation is about.
+    pub(crate) fn concern(&mut self, subject: &dyn Display) {
+        self.subject = self.violation.as_ref().map(|_| subject.to_string());
     }
 
     /// Returns all nodes of the cluster. Shrinking changes their number.
@@ -192,6 +255,42 @@ impl<K: Clone + Ord> Obligations<'_, K> {
     /// Waives an obligation that is no longer required. Does nothing if it is not open.
     pub fn withdraw(&mut self, node: NodeId, key: K) {
         self.ledger.withdraw(&(node, key));
+    }
+
+    /// Returns all nodes of the cluster.
+    pub fn nodes(&self) -> impl Iterator<Item = NodeId> + use<K> {
+        (0..self.nodes).map(NodeId)
+    }
+}
+
+/// The open obligations of a [liveness property of the system](Properties::system_liveness).
+///
+/// A key identifies an obligation. It names the awaited result, and completes the report
+/// `the system did not get ..`.
+#[derive(Debug)]
+pub struct SystemObligations<'a, K> {
+    ledger: &'a mut Ledger<K>,
+    reporter: NodeId,
+    nodes: u32,
+}
+
+impl<K: Clone + Ord> SystemObligations<'_, K> {
+    /// Requires that the obligation `key` is met after this observation. If it is already open, one
+    /// result meets both.
+    ///
+    /// It is waived only if the node with the current request or output acts Byzantine.
+    pub fn require(&mut self, key: K) {
+        self.ledger.open_for_system(key, self.reporter, ());
+    }
+
+    /// Meets an obligation. Does nothing if it is not open.
+    pub fn meet(&mut self, key: K) {
+        self.ledger.meet(&key);
+    }
+
+    /// Waives an obligation that is no longer required. Does nothing if it is not open.
+    pub fn withdraw(&mut self, key: K) {
+        self.ledger.withdraw(&key);
     }
 
     /// Returns all nodes of the cluster.

@@ -145,6 +145,11 @@ pub trait ParameterType: Sized + 'static {
     fn from_value(value: Value) -> Self {
         value.take()
     }
+
+    /// Returns the field with `#[setting(unique)]`, if this variant has one.
+    fn unique_text(&mut self) -> Option<&mut crate::text::Text> {
+        None
+    }
 }
 
 impl<T: ParameterType> ParameterType for Option<T> {

@@ -258,6 +258,22 @@ impl Faults {
         starts.fold(Moment::NEVER, Moment::min)
     }
 
+    /// Returns the moments at which a node stops, first omits a message or first acts Byzantine.
+    pub fn failures(&self, node: NodeId) -> impl Iterator<Item = Moment> {
+        let stops = self.outages.iter().chain(&self.absences).filter(move |stop| stop.node == node);
+        // Another temporary crash of a node that is down has no effect.
+        let is_effective = move |stop: &&Outage| {
+            stop.during.end == Moment::NEVER
+                || !self.outages.iter().any(|other| {
+                    other.node == node
+                        && other.during.start < stop.during.start
+                        && stop.during.start < other.during.end
+                })
+        };
+        let starts = stops.filter(is_effective).map(|stop| stop.during.start);
+        starts.chain([first(&self.omissions, node), self.byzantine_from(node)])
+    }
+
     /// Returns whether a node has crashed, has left, or has not joined yet.
     pub fn has_stopped(&self, node: NodeId, moment: Moment) -> bool {
         self.next_stop(node, Moment::START) <= moment || self.joined(node, Moment::START) > moment

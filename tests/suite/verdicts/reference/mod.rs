@@ -8,6 +8,7 @@ mod messages;
 mod obligations;
 mod repetition;
 mod rpc;
+mod rumors;
 
 use std::collections::BTreeSet;
 
@@ -216,6 +217,7 @@ pub fn decide(history: &History, port: Port, assertion: &Assertion) -> Verdict {
             }
             Port::Link | Port::Multicast => messages::check(port, claim, &deadlines),
             Port::Rpc => rpc::check(claim, &deadlines),
+            Port::Rumors => rumors::check(claim, &deadlines),
             Port::Detector => detector::check(claim, &deadlines),
             Port::Consensus | Port::AtomicCommit => consensus::check(port, claim, &deadlines),
         };

@@ -343,6 +343,11 @@ pub fn count_indications(outputs: &[Output]) -> usize {
     outputs.iter().filter(|output| matches!(output, Output::Indicated(..))).count()
 }
 
+/// Returns the number of writes among some outputs.
+pub(crate) fn count_writes(outputs: &[Output]) -> u64 {
+    outputs.iter().filter(|it| matches!(it, Output::Wrote(..))).count() as u64
+}
+
 /// Returns the length of the first batch of outputs. All writes of a batch are committed together,
 /// and its other outputs are released afterward (group commit).
 ///

@@ -112,6 +112,7 @@ pub fn node(
 ) -> Result<Exit, Error> {
     let (sources, mut planned) =
         plan::plan_node(out, registry, received, &args.file, &args.overrides)?;
+    planned.scenario.skip_for_real_time();
     planned.scenario.environment.stop.at = if only_serves_input(&planned.scenario) {
         SERVING_TIME
     } else {

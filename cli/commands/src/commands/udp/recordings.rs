@@ -57,7 +57,8 @@ fn common_scenario(
 ) -> Result<Scenario, Error> {
     let newest = recordings.iter().min_by_key(|it| Reverse(it.header.model_version));
     let newest = newest.expect("a run should have a recording");
-    let scenario = newest.scenario(sources, registry, received).map_err(scenario_error)?;
+    let mut scenario = newest.scenario(sources, registry, received).map_err(scenario_error)?;
+    scenario.skip_for_real_time();
     for other in recordings.iter().filter(|it| it.header.scenario != newest.header.scenario) {
         // Each release chooses its own `stop.at` for a file that states none.
         if other.header.model_version < newest.header.model_version {

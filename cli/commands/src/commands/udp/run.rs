@@ -104,6 +104,7 @@ pub fn run(
             ));
             continue;
         }
+        planned.scenario.skip_for_real_time();
         let full_time = planned_stop(&planned.scenario);
         let settlement = Settlement::of(&planned.scenario);
         planned.scenario.environment.stop.at = settlement.map_or(full_time, |early| early.end);

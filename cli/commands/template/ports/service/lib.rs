@@ -16,7 +16,8 @@ pub fn registry() -> Registry {
 pub enum Request {
     /// Append a line to the journal.
     Append {
-        /// The line. Give concurrent requests different lines, to distinguish their responses.
+        /// The line. A workload numbers repeated lines, which distinguishes their responses.
+        #[setting(unique)]
         line: Text,
     },
 }

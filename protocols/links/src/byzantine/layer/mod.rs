@@ -131,9 +131,14 @@ where
         {
             attack.on_arrival(arrival.from, AnyMessage::new(arrival.msg.clone()), Effects::me(&fx));
         }
+        let is_boot = matches!(event, Event::Boot(_));
         match second {
             Some(second) => second.on(honest, attack, event, fx),
             None => dispatch(honest, untagged(event), Interceptor { attack: Some(attack), fx }),
+        }
+        // A driver hides the panic of a handler in which a behavior has fired, so this comes last.
+        if is_boot {
+            attack.on_boot(fx.env());
         }
     }
 }

@@ -1,6 +1,7 @@
 //! `InSyncReplicas`: a partitioned log with leader-follower replication, as in Kafka.
 
 use alloc::format;
+use alloc::vec::Vec;
 
 use base::MAX_COUNT;
 use kernel::prelude::*;
@@ -64,6 +65,13 @@ pub struct InSyncReplicasSettings {
     log: LogSettings,
 }
 
+impl InSyncReplicasSettings {
+    /// Returns whether every acknowledged record is on more than one broker.
+    fn survives_lost_broker(&self) -> bool {
+        self.acks == Acks::All && self.min_insync_replicas >= 2
+    }
+}
+
 impl ProtocolSpec for InSyncReplicasSettings {
     const INFO: ProtocolInfo = ProtocolInfo {
         name: "InSyncReplicas",
@@ -118,13 +126,12 @@ impl ProtocolSpec for InSyncReplicasSettings {
     fn fault_assumptions(&self, _: u32) -> FaultAssumptions {
         let brokers = self.brokers;
         let needed = self.min_insync_replicas;
-        let tolerance = if self.acks != Acks::All || needed < 2 {
+        let tolerance = if !self.survives_lost_broker() {
             FaultTolerance::ALL_RESTART
         } else {
             FaultTolerance {
                 max_faulty: (needed - 1).min(brokers.saturating_sub(needed)),
                 rule: "`min_in_sync` replicas remain, one of them with all records",
-                faultable_nodes: (1, brokers),
             }
         };
         FaultAssumptions::from(tolerance).exclude_if(
@@ -134,18 +141,14 @@ impl ProtocolSpec for InSyncReplicasSettings {
         )
     }
 
-    /// Returns whether `node` is a producer.
-    fn roles(&self) -> Roles {
-        let first_consumer = self.brokers + 1;
-        Roles::new("producer")
-            .with_node("controller", CONTROLLER)
-            .with("broker", 1..first_consumer)
-            .with("consumer", first_consumer..first_consumer + self.consumers)
+    fn roles(&self) -> Vec<Role> {
+        let sizes = [(1, "controller"), (self.brokers, "broker"), (self.consumers, "consumer")];
+        crate::common::roles(&sizes, self.survives_lost_broker().then_some("broker"))
     }
 
     fn layers(self, node: NodeId) -> impl Layers<Self> {
         let first_consumer = NodeId(self.brokers + 1);
-        let layers = if self.roles().accepts_requests(node) {
+        let layers = if node.0 >= first_consumer.0 + self.consumers {
             Either::Left(self.log.routed_producer::<Never>(self.acks != Acks::None, 1))
         } else if node.0 <= self.brokers {
             let settings = |partition| ServerSettings {

@@ -7,7 +7,7 @@ use std::rc::Rc;
 
 use kernel::driver::{LinkState, PeerFilter, SendQueues, StatePart};
 use kernel::id::{NodeId, VersionId};
-use kernel::invariant::NodeLayer;
+use kernel::invariant::{NodeLayer, NodeStatus};
 use kernel::protocol::{NetworkStack, Protocol, StateSummary};
 use kernel::wire;
 
@@ -154,13 +154,13 @@ impl<P: Protocol> Process<P> {
     /// Appends the layers of the program.
     pub(super) fn collect_layers<'a>(
         &'a self,
-        (node, is_up): (NodeId, bool),
+        (node, status): (NodeId, NodeStatus),
         types: &[TypeId],
         layers: &mut Vec<NodeLayer<'a>>,
     ) {
         self.program.visit_layers(&self.disk, &mut |layer| {
             if types.contains(&layer.layer_type()) {
-                layers.push(NodeLayer { node, is_up, layer });
+                layers.push(NodeLayer { node, status, layer });
             }
         });
     }
@@ -256,8 +256,9 @@ impl<P: NetworkStack> Nodes for TypedNodes<'_, P> {
     fn layers(&self, node: NodeId) -> Vec<NodeLayer<'_>> {
         let mut layers = Vec::new();
         let Process { program, disk, .. } = &self.processes[node.index()];
-        program
-            .visit_layers(disk, &mut |layer| layers.push(NodeLayer { node, is_up: true, layer }));
+        program.visit_layers(disk, &mut |layer| {
+            layers.push(NodeLayer { node, status: NodeStatus::UP, layer })
+        });
         layers
     }
 

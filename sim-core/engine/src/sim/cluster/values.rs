@@ -4,6 +4,7 @@ use std::hash::{Hash, Hasher};
 
 use kernel::canonical::{digest, payload_digest};
 use kernel::disk::Disk;
+use kernel::driver::Probe;
 use kernel::port::{Ind, Req};
 use kernel::port_spec::{Correlate, Correlation};
 use kernel::property::Observation;
@@ -11,7 +12,9 @@ use kernel::protocol::NetworkStack;
 use kernel::wire;
 
 use super::ErasedObservation;
-use crate::sim::ids::{IndicationSlot, JobIndex, PayloadSlot, RequestSlot, TimerSlot, WriteSlot};
+use crate::sim::ids::{
+    IndicationSlot, JobIndex, PayloadSlot, ProbeSlot, RequestSlot, TimerSlot, WriteSlot,
+};
 use crate::sim::index_vec::IndexVec;
 use crate::sim::slab::Slab;
 use crate::sim::value::{ErasedValue, ValueRef};
@@ -79,6 +82,7 @@ pub(in crate::sim) struct TypedValues<P: NetworkStack> {
     pub(super) requests: Slab<RequestSlot, Req<P::Offers>>,
     pub(super) indications: Slab<IndicationSlot, Ind<P::Offers>>,
     pub(super) writes: Slab<WriteSlot, <P::Disk as Disk>::Write>,
+    pub(super) probes: Slab<ProbeSlot, Probe>,
     pub jobs: IndexVec<JobIndex, JobRequest<Req<P::Offers>>>,
     pub randomize: fn(&mut Req<P::Offers>, u64),
     pub correlate: Option<Correlate<P::Offers>>,
@@ -100,6 +104,7 @@ impl<P: NetworkStack> TypedValues<P> {
             requests: Slab::new(),
             indications: Slab::new(),
             writes: Slab::new(),
+            probes: Slab::new(),
             jobs: IndexVec::new(),
             randomize: |_, _| (),
             correlate: None,
@@ -115,6 +120,7 @@ impl<P: NetworkStack> TypedValues<P> {
         self.requests.clear();
         self.indications.clear();
         self.writes.clear();
+        self.probes.clear();
     }
 }
 
@@ -134,6 +140,7 @@ impl<P: NetworkStack> Values for TypedValues<P> {
             ValueRef::Request(slot) => self.requests.get(slot),
             ValueRef::Indication(slot) => self.indications.get(slot),
             ValueRef::Write(slot) => self.writes.get(slot),
+            ValueRef::Probe(slot) => self.probes.get(slot),
         }
     }
 
@@ -162,6 +169,7 @@ impl<P: NetworkStack> Values for TypedValues<P> {
             ValueRef::Request(slot) => drop(self.requests.remove(slot)),
             ValueRef::Indication(slot) => drop(self.indications.remove(slot)),
             ValueRef::Write(slot) => drop(self.writes.remove(slot)),
+            ValueRef::Probe(slot) => drop(self.probes.remove(slot)),
         }
     }
 
@@ -172,6 +180,7 @@ impl<P: NetworkStack> Values for TypedValues<P> {
             ValueRef::Request(slot) => ValueRef::Request(self.requests.duplicate(slot)),
             ValueRef::Indication(slot) => ValueRef::Indication(self.indications.duplicate(slot)),
             ValueRef::Write(slot) => ValueRef::Write(self.writes.duplicate(slot)),
+            ValueRef::Probe(slot) => ValueRef::Probe(self.probes.duplicate(slot)),
         }
     }
 
@@ -243,5 +252,6 @@ impl<P: NetworkStack> Values for TypedValues<P> {
             + self.requests.occupied()
             + self.indications.occupied()
             + self.writes.occupied()
+            + self.probes.occupied()
     }
 }

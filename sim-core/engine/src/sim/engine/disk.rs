@@ -9,7 +9,6 @@ use crate::sim::event_log::EventKind;
 use crate::sim::ids::{EventCause, WriteSlot};
 use crate::sim::processes::disk::LostWrites;
 use crate::sim::processes::flags::NodeFlags;
-use crate::sim::real_time::Output;
 use crate::sim::value::ValueRef;
 use crate::trace::{EventId, TraceEventKind};
 
@@ -101,7 +100,7 @@ impl AnyEngine<'_> {
     /// driver can persist it.
     fn apply_write(&mut self, node: NodeId, write: WriteSlot) {
         let encode = || self.cluster.values().get(ValueRef::Write(write)).encode();
-        self.real_time.emit_output(|| Output::Wrote(node, encode()));
+        self.real_time.emit_write(node, encode);
         self.cluster.apply_write(node, write);
     }
 

@@ -17,7 +17,7 @@ use crate::sim::cluster::{ErasedEffect, ErasedEvent, ErasedObservation};
 use crate::sim::event_log::EventKind;
 use crate::sim::ids::{EventCause, IndicationSlot, TimerSlot};
 use crate::sim::processes::flags::NodeFlags;
-use crate::sim::real_time::UnreleasedIndication;
+use crate::sim::real_time::{EmittedProbe, UnreleasedIndication};
 use crate::sim::recurrence::Arming;
 use crate::sim::samples::RecordedSample;
 use crate::sim::schedule::ScheduledEvent;
@@ -184,6 +184,13 @@ impl AnyEngine<'_> {
                 self.event_log.add_sample(name, sample);
                 return Ok(());
             }
+            ErasedEffect::Probe(slot) => {
+                let probe = EmittedProbe { node, slot, event: self.event_log.last_event() };
+                if !self.real_time.hold_probe(probe) {
+                    self.observe_probe(probe);
+                }
+                return Ok(());
+            }
             ErasedEffect::CountSends(count) => {
                 let sent = self.count_link_sends(node, count, self.event_log.last_event(), cause);
                 self.event_log.counters_mut().sends += sent;
@@ -197,6 +204,12 @@ impl AnyEngine<'_> {
         }
         self.count_effect(node, cause);
         Ok(())
+    }
+
+    #[cold]
+    pub(super) fn observe_probe(&mut self, EmittedProbe { node, slot, event }: EmittedProbe) {
+        self.observe(event, ErasedObservation::Probed(node, slot));
+        self.cluster.values_mut().free(ValueRef::Probe(slot));
     }
 
     fn indicate(&mut self, node: NodeId, slot: IndicationSlot, hash: u64, cause: EventCause) {

@@ -61,6 +61,7 @@ impl Clients {
                     self.outstanding.remove(position);
                 }
             }
+            Correlation::FinishedAll(id) => self.outstanding.retain(|request| request.0 != id),
             Correlation::Unsupported => (),
         }
     }

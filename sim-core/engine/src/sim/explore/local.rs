@@ -34,6 +34,7 @@ pub(super) const BYTES_PER_ENTRY: u64 = 128;
 pub(super) enum Observed {
     Requested(NodeId, u32),
     Indicated(NodeId, u32),
+    Probed(NodeId, u32),
     Crashed(NodeId),
     Recovered(NodeId),
 }
@@ -147,6 +148,7 @@ enum LocalEffect {
     Send(Option<u32>),
     SendToSelf(u32),
     Indicate(u32),
+    Probe(u32),
     Persist(u32),
     Arm(u32, SimDuration),
     Disarm(u32),
@@ -456,12 +458,18 @@ impl<'e, 's> Locals<'e, 's> {
         is_observed: bool,
         is_first_boot: bool,
     ) -> Vec<(u32, usize)> {
-        let surviving = (0..effects.len()).filter(|index| effects[*index].survives_crash());
-        let points = (0..).zip(surviving.chain(is_first_boot.then_some(effects.len())));
         if !self.may_crash {
             return Vec::new();
         }
-        points.skip(usize::from(!is_observed)).collect()
+        // As in the timed engine, a crash directly follows a surviving effect, and precedes the
+        // probes after it.
+        let surviving = (0..effects.len()).filter(|index| effects[*index].survives_crash());
+        let mut ends = Vec::from_iter([0].into_iter().chain(surviving.map(|index| index + 1)));
+        let hides_probe = |end: &usize| {
+            effects[*end..].iter().any(|effect| matches!(effect, LocalEffect::Probe(_)))
+        };
+        ends.pop_if(|end| !is_first_boot && !hides_probe(end));
+        (0..).zip(ends).skip(usize::from(!is_observed)).collect()
     }
 
     /// Runs a handler. Returns its effects, or `None` if it panicked, and its random choices.
@@ -537,6 +545,7 @@ impl<'e, 's> Locals<'e, 's> {
                     }
                 }
                 ErasedEffect::Indicate { .. } => interned.push(LocalEffect::Indicate(value)),
+                ErasedEffect::Probe(_) => interned.push(LocalEffect::Probe(value)),
                 ErasedEffect::Arm { duration, .. } => {
                     interned.push(LocalEffect::Arm(value, duration))
                 }
@@ -567,6 +576,7 @@ impl<'e, 's> Locals<'e, 's> {
                 LocalEffect::Send(message) => sent.extend(message),
                 LocalEffect::SendToSelf(value) => state.loopback.push(value),
                 LocalEffect::Indicate(value) => observed.push(Observed::Indicated(node, value)),
+                LocalEffect::Probe(value) => observed.push(Observed::Probed(node, value)),
                 LocalEffect::Persist(value) => {
                     let copy =
                         self.engine.cluster.values_mut().duplicate(self.values[value as usize]);
@@ -610,7 +620,7 @@ impl<'e, 's> Locals<'e, 's> {
                 Observed::Indicated(node, id) => {
                     ErasedObservation::Indicated(node, value(id).indication())
                 }
-                Observed::Crashed(_) | Observed::Recovered(_) => continue,
+                Observed::Probed(..) | Observed::Crashed(_) | Observed::Recovered(_) => continue,
             };
             if let Some(correlation) = self.engine.cluster.values().correlate(erased) {
                 clients.correlate(correlation);

@@ -100,6 +100,7 @@ impl Observers {
                 Observed::Indicated(node, id) => {
                     ErasedObservation::Indicated(node, value(id).indication())
                 }
+                Observed::Probed(node, id) => ErasedObservation::Probed(node, value(id).probe()),
                 Observed::Crashed(node) => ErasedObservation::Crashed(node, self.crash_kind),
                 Observed::Recovered(node) => ErasedObservation::Recovered(node),
             };

@@ -3,6 +3,7 @@
 use kernel::random::mix;
 use kernel::time::SimTime;
 
+use super::budgets::Budgets;
 use super::local::{Input, Locals, Status, Step};
 use super::observers::{CheckerStep, Observers};
 use super::{Abort, Bounds, Interner, Loopbacks, Mode, Part, Start, Violated, to_id};
@@ -50,7 +51,7 @@ pub(super) struct System<'e, 's> {
     pub(super) locals: Locals<'e, 's>,
     pub(super) observers: Observers,
     shared: Interner<Shared>,
-    bounds: Bounds,
+    budgets: Budgets,
     nodes: usize,
     is_fifo: bool,
     is_reduced: bool,
@@ -78,11 +79,12 @@ impl<'e, 's> System<'e, 's> {
     ) -> Result<(Self, Vec<u32>, Option<u32>), Abort> {
         let (states, in_flight) = locals.initial(start);
         let (observers, checkers) = Observers::new(&mut locals, start, mode, bounds.restarts > 0)?;
+        let down = down_nodes(&locals, &states);
         let system = System {
             locals,
             observers,
             shared: Interner::from_iter([Shared { remaining: bounds, clock: start.at }]),
-            bounds,
+            budgets: Budgets::new(&start.budgets, bounds.essential_nodes, down),
             nodes: states.len(),
             is_fifo: start.is_fifo,
             is_reduced: mode.is_reduced,
@@ -230,12 +232,14 @@ impl<'e, 's> System<'e, 's> {
             for (node, &id) in state.locals.iter().enumerate() {
                 if self.locals.states[id as usize].status == Status::Up {
                     self.add(source, (node, Input::Crash), None, shared, out)?;
-                } else if let Some(next) = spend(|it| &mut it.restarts) {
+                } else if let Some(next) = spend(|it| &mut it.restarts)
+                    && self.can_recover(is_down & !(1 << node), next)
+                {
                     self.add(source, (node, Input::Restart), None, next, out)?;
                 }
             }
         }
-        Ok(is_quiescent && is_down & self.bounds.essential_nodes == 0)
+        Ok(is_quiescent && self.budgets.excess(is_down) == 0)
     }
 
     /// Adds the deliveries of the messages from nodes to themselves, and returns whether there are
@@ -266,7 +270,10 @@ impl<'e, 's> System<'e, 's> {
         let is_optional_input = match transition.input {
             Input::Boot | Input::Request(_) | Input::Timer(_) | Input::Loopback => false,
             Input::Lose(_) | Input::Crash => true,
-            Input::Restart => !self.bounds.is_essential(transition.node),
+            Input::Restart => {
+                let down = down_nodes(&self.locals, state.locals);
+                self.budgets.excess(down) == self.budgets.excess(down & !(1 << transition.node))
+            }
             Input::Deliver(id) => {
                 let sender = state.locals[self.locals.messages[id as usize].from.index()];
                 let is_duplicate = transition.removed.is_none();
@@ -276,8 +283,14 @@ impl<'e, 's> System<'e, 's> {
         is_optional_input || self.locals.outcomes[transition.outcome as usize].crashes
     }
 
-    const fn may_crash(&self, node: usize) -> bool {
-        !self.bounds.is_essential(node) || self.bounds.restarts >= self.bounds.crashes
+    /// Returns whether the remaining restarts suffice to bring the `down` nodes within the budgets.
+    fn can_recover(&self, down: u64, shared: Shared) -> bool {
+        self.budgets.excess(down) <= shared.remaining.restarts.into()
+    }
+
+    fn may_crash(&self, state: State<'_>, node: usize, shared: Shared) -> bool {
+        self.budgets.is_empty()
+            || self.can_recover(down_nodes(&self.locals, state.locals) | 1 << node, shared)
     }
 
     /// Returns whether a timer is armed, even if the bound keeps it from firing.
@@ -320,7 +333,7 @@ impl<'e, 's> System<'e, 's> {
             let Some(crashes) = next.remaining.crashes.checked_sub(outcome.crashes.into()) else {
                 continue;
             };
-            if outcome.crashes && !self.may_crash(node) {
+            if outcome.crashes && !self.may_crash(state, node, shared) {
                 continue;
             }
             next.remaining.crashes = crashes;
@@ -402,4 +415,10 @@ impl<'e, 's> System<'e, 's> {
         });
         words.insert(first + position, message);
     }
+}
+
+/// Returns one bit for each node that is down, given the ID of each local state.
+fn down_nodes(locals: &Locals<'_, '_>, states: &[u32]) -> u64 {
+    let is_down = |id: &u32| locals.states[*id as usize].status == Status::Down;
+    (0..).zip(states).fold(0, |bits, (node, id)| bits | u64::from(is_down(id)) << node)
 }

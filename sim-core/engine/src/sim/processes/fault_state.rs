@@ -3,6 +3,7 @@
 use std::collections::VecDeque;
 
 use kernel::id::NodeId;
+use kernel::invariant::Clocks;
 use kernel::random::{Probability, Sampler};
 use kernel::time::{SimDuration, SimTime};
 
@@ -287,6 +288,12 @@ impl Processes {
     /// Returns a copy of a node's clocks.
     pub(crate) fn clock(&self, node: NodeId) -> NodeClock {
         self.fault_state.get(&node).map(|state| state.clock.clone()).unwrap_or_default()
+    }
+
+    /// Returns the readings of a node's clocks, without counting them as the node's own.
+    pub(crate) fn read_clocks(&self, node: NodeId, now: SimTime) -> Clocks {
+        let clock = self.clock(node);
+        Clocks { wall: clock.wall(now), monotonic: clock.monotonic(now) }
     }
 
     /// Returns the number of the fault that makes `from` omit its send number `ordinal` to `to`, if

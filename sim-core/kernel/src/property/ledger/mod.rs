@@ -70,7 +70,8 @@ impl<K: Clone + Ord, D: Clone> Ledger<K, D> {
 
     /// Opens an obligation of the whole system, such as keeping an acknowledged write. A failure of
     /// the `reporter` waives it only if that failure is Byzantine. No scope applies to it, so
-    /// declare the property as [`cross_node`](super::PropertyInfo::cross_node).
+    /// declare the property as [`cross_node`](super::PropertyInfo::cross_node). The `reporter` is
+    /// [`NodeId::ALL`] if no node has reported the trigger.
     pub fn open_for_system(&mut self, key: K, reporter: NodeId, data: D) {
         let row = Row::new(Owners::System(reporter), Source::None, self.now(), self.now());
         self.insert(key, row, data);
@@ -257,7 +258,7 @@ impl<K: Clone + Ord, D: Clone> Ledger<K, D> {
         self.judge.now = moment;
         self.judge.is_replacing = false;
         match *observation {
-            Observation::Requested(..) | Observation::Indicated(..) => (),
+            Observation::Requested(..) | Observation::Indicated(..) | Observation::Probed(..) => (),
             Observation::Crashed(node, _)
             | Observation::Byzantine(node)
             | Observation::Omitted(node) => {
@@ -338,7 +339,8 @@ impl<K: Clone + Ord, D: Clone> Ledger<K, D> {
                 let more = pluralize(tally.violated_triggers - 1, &format!("more {noun}"));
                 description.message += &format!(" (and {more})");
             }
-            let violation = Violation::new(since, owners, description);
+            let mut violation = Violation::new(since, owners, description);
+            violation.nodes.retain(|node| *node != NodeId::ALL);
             let violation = Violation { wait: Some(Box::new(wait)), ..violation };
             return (CheckResult::Violated(violation), report);
         }
