@@ -111,6 +111,10 @@ def test_log_ignores_replies_from_an_earlier_term(sim):
         sim.end(fault)
 
 
+def test_log_follows_the_model():
+    check(**LOG, variant="model", seeds=8)
+
+
 def test_log_is_not_overwritten():
     check(**LOG, variant="conflicts", seeds=120)
 

@@ -2,6 +2,8 @@
 
 #[path = "../../tour/acked.rs"]
 pub mod acked;
+#[path = "../../../examples/dispatch/src/lib.rs"]
+pub mod dispatch;
 #[path = "../../tour/election.rs"]
 pub mod election;
 #[path = "../../tour/handwritten/mod.rs"]

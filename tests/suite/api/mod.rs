@@ -5,5 +5,7 @@ mod examples;
 mod interface;
 mod node;
 mod payload;
+mod promises;
 mod public_api;
+mod roles;
 mod tour;

@@ -60,8 +60,9 @@ fn tutorials_quote_their_templates() {
     let (_, rest) = page.split_once("## The context").expect("the section should exist");
     let templates = ["service", "custom", "consensus"]
         .map(|port| read(&format!("cli/commands/template/ports/{port}/lib.rs")));
+    let examples = ["tests/tour/election.rs", "examples/dispatch/src/lib.rs"].map(read);
     for (page, sources) in [
-        (rest, [&templates[..], &[read("tests/tour/election.rs")]].concat()),
+        (rest, [&templates[..], &examples].concat()),
         (&read("docs/layers.md"), vec![read("tests/tour/layer.rs")]),
         (&read("README.md"), vec![read("tests/tour/relay.rs")]),
     ] {

@@ -1,6 +1,6 @@
 """Commits an entry that is on two nodes, which is a majority only of three.
 
-Fails: test_log_needs_a_majority
+Fails: test_log_follows_the_model
 """
 
 import correct
