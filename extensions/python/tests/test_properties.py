@@ -281,7 +281,7 @@ def test_a_property_observes_each_message_once_per_receiver(project):
         """,
     )
     project.scenario('workload: [(at: "1ms", node: 0, do: Go)], expect: ["always in_order"]', 3)
-    project.run("stormglass run s.ron", 0, "PASS")
+    project.run("stormglass run s.ron", 0, "4 outputs")
     project.run("stormglass run s.ron --set protocol.omits_clock=true", 1, "0 sent {}")
 
 
