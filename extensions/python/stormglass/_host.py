@@ -181,6 +181,9 @@ class Host:
             return True
         if step.runtime is None or self.is_replaying:
             return False
+        if self.counter is not None and self.counter.is_repeating:
+            # The count of a known loop has just ended the step.
+            return True
         if step.error is None:
             step.error = Fatal("", frame)
         self.counter = _loops.LineCounter(step, frame, confirm)

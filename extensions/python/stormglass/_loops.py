@@ -66,7 +66,8 @@ class LineCounter:
                     self._locate(frame, remaining)
                 elif remaining == confirming:
                     confirm()
-            return trace
+            # A signal can start another count during this call, and that one must keep the frame.
+            return frame.f_trace or trace
 
         for frame in _callers(interrupted):
             frame.f_trace = trace

@@ -58,6 +58,38 @@ def test_a_search_saves_a_loop_that_fails_again(project):
     project.run(f"stormglass run {saved['file']} --allow-programs", 5, "EndlessLoop")
 
 
+RESTARTED_COUNTS = """
+import signal
+from stormglass import _loops, _step
+
+step = _step.Step((0, 0), lambda _: 0)
+restarts, confirmations = [], []
+
+def restart(_, frame):
+    restarts.append(_loops.LineCounter(step, frame, lambda: confirmations.append(True)))
+
+def handler(attempt):
+    while len(restarts) == attempt:
+        pass
+    for _ in range(20_000):
+        pass
+
+signal.signal(signal.SIGALRM, restart)
+for attempt in range(50):
+    counter = _loops.LineCounter(step)
+    signal.setitimer(signal.ITIMER_REAL, 0.001)
+    handler(attempt)
+    counter.stop()
+print(len(confirmations), "confirmed")
+"""
+
+
+def test_the_watchdog_can_restart_a_count_at_any_point(project):
+    """Once a loop is known, the signal usually arrives within the function that counts its lines."""
+    project.write("counts.py", RESTARTED_COUNTS)
+    project.run("python counts.py", 0, "50 confirmed")
+
+
 @pytest.mark.parametrize("command", ["run", "check"])
 def test_a_slow_handler_with_few_lines_is_inconclusive(project, command):
     write(project, "for _ in range(200):\n    sum(range(1_000_000))")
