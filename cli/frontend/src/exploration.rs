@@ -12,7 +12,7 @@ use registry::LinkGuarantee;
 use run::report::{format_note, wrap};
 use run::{Verdict, most_varied_field};
 use search::{
-    ExplorationBudget, ExploreOptions, ExploredScenario, ExploredStatus,
+    ExplorationBudget, ExploreOptions, ExploredScenario, ExploredStatus, Round,
     explore as explore_scenario,
 };
 
@@ -30,8 +30,15 @@ pub fn explore_and_report(
 ) -> Result<(ExploredScenario, String), Box<Diagnostic>> {
     let mut progress = Progress::status(out.is_quiet());
     let mut stop_reason = "reached the limit on the number of states".to_owned();
-    let result = explore_scenario(scenario, options, &mut |now| {
+    let start = Instant::now();
+    let preliminary_deadline = deadline
+        .map(|end| start + end.saturating_duration_since(start) / Round::PRELIMINARY_DIVISOR);
+    let result = explore_scenario(scenario, options, &mut |now, round| {
         progress.update_status(&|| format_progress(now));
+        let deadline = match round {
+            Round::Preliminary => preliminary_deadline,
+            Round::Last => deadline,
+        };
         stop_reason = if deadline.is_some_and(|deadline| Instant::now() > deadline) {
             "reached the time limit".to_owned()
         } else if interrupt::is_requested() {
@@ -43,6 +50,8 @@ pub fn explore_and_report(
     });
     progress.finish();
     let explored = result?;
+    let is_preliminary = explored.bounds != options.bounds;
+    let options = ExploreOptions { bounds: explored.bounds, ..options };
     if let Some(budget) = explored.exceeded {
         stop_reason = format!("reached the budget of {}", describe_budget(budget));
     }
@@ -77,6 +86,10 @@ pub fn explore_and_report(
     text.push('\n');
     text.push_str(&format_assertions(out, &explored));
     text.push_str(&format_verdict(out, &explored, &stop_reason));
+    if is_preliminary {
+        let note = "note: these bounds sufficed; the larger defaults may allow a shorter failure";
+        text += &wrap("  ", note, "        ");
+    }
     let assumes_links = options.assumes_links(scenario);
     if assumes_links {
         let note = format!(
@@ -198,11 +211,7 @@ fn format_verdict(out: Console, explored: &ExploredScenario, stop_reason: &str) 
     let inconclusive = |reason: String| ("INCONCLUSIVE", Style::Warning, reason);
     let (label, style, summary) = match (&exploration.end, explored.verdict) {
         (ExplorationEnd::Violated(found), Verdict::Fail | Verdict::Panicked) => {
-            let listed = explored.counterexample.as_ref().map_or(0, |it| it.steps());
-            let mut steps = pluralize(found.length as u64, "step");
-            if listed < found.length {
-                steps += &format!(" ({listed} listed)");
-            }
+            let steps = pluralize(found.length as u64, "step");
             // The search does not count the final losses of the messages of crashed nodes.
             let ends_with_loss = found
                 .steps

@@ -49,6 +49,16 @@ fn all_documented_results_are_correct() {
     check_documented_results(u64::MAX);
 }
 
+/// The default bound on timers gives millions of states before this depth.
+#[test]
+fn omitted_bounds_start_at_zero() {
+    let (report, code) = explore("small-paxos --set protocol.bug=IgnoresVotes");
+    assert_eq!(code, Some(1), "{report}");
+    for expected in ["0 timer firings", "counterexample has 10 steps", "these bounds sufficed"] {
+        assert!(report.contains(expected), "{report}");
+    }
+}
+
 #[test]
 fn only_a_deterministic_budget_passes() {
     for (limit, expected_code, reason) in [

@@ -292,7 +292,8 @@ impl Replica {
     }
 
     fn on_message(&mut self, from: NodeId, message: Message, cx: &Cx) {
-        let (now, current) = (cx.monotonic(), self.disk.term);
+        let now = cx.monotonic();
+        let current = self.disk.term;
         let may_vote = now >= self.promised_until && !self.has_lease(now);
         match message {
             Message::AskVote { term, stamp } if term > current && may_vote => {

@@ -17,7 +17,8 @@ use crate::settings::PythonSettings;
 impl InvariantClass {
     /// Returns the invariant for the nodes of a scenario.
     pub fn declare<P: Port>(&'static self, settings: Arc<PythonSettings>) -> Invariant {
-        let (name, description) = (self.name.0, self.description.as_str());
+        let name = self.name.0;
+        let description = self.description.as_str();
         if self.is_liveness {
             let holds = move |process: &Process<P>, node: NodeId| {
                 let mut event = self.start_event(&settings, 2);

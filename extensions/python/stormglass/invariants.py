@@ -53,7 +53,7 @@ class _Inspector:
         return decode_node(attributes, self._namespace)
 
     def _to_verdict(self, result: Any) -> bool:
-        """Rejects a result whose truth says nothing, such as a generator that lacks its `all`."""
+        """Rejects a result that is always true, such as a generator that lacks its `all`."""
         if result is None or isinstance(result, Iterator) or callable(result):
             kind = "None" if result is None else f"a {type(result).__name__}"
             raise TypeError(f"`{type(self).__name__}.holds` has returned {kind}; return True or False")

@@ -86,7 +86,7 @@ def write(project, expect, fields="", workers=2, source=SERVICE):
     [
         ("always durable", "protocol.persists=false", "lacks a job on its disk"),
         ("always one_lease", "protocol.lease=0.3", "`holds` returned False"),
-        ("eventually has_job within 1s", "faults=[OneWay(from: 3, to: 2, at: 0s)]", "stayed false"),
+        ("eventually has_job within 1s", "faults=[OneWay(from: 3, to: 2, at: 0s)]", "did not become and stay true"),
         ("eventually job_ends within 1s", "faults=[Crash(node: [3, 4, 5], at: 1100us)]", "the system did not get 'a'"),
     ],
 )

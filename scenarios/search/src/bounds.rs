@@ -52,8 +52,8 @@ fn bounds_of_model(scenario: &Scenario) -> Bounds {
     let faulty = u8::try_from(faulty).unwrap_or(u8::MAX);
     // A node that restarts is not faulty, so the model has restarts even with `faulty: 0`.
     let restarts = if stated.model == FaultModel::CrashRecovery { faulty.max(1) } else { 0 };
-    let essential = (0..scenario.nodes.min(u64::BITS)).filter(|_| faulty == 0);
-    let essential_nodes = essential.fold(0, |bits, node| bits | 1 << node);
+    let essential = if faulty == 0 { scenario.nodes.min(u64::BITS) } else { 0 };
+    let essential_nodes = (0..essential).fold(0, |bits, node| bits | 1 << node);
     Bounds { crashes: faulty.max(restarts), restarts, essential_nodes, ..Bounds::default() }
 }
 

@@ -59,7 +59,8 @@ impl Reached {
         });
         let is_walk = scenario.interleaving.as_ref().is_some_and(|it| it.walk.is_some());
         let mut entries = scenario.workload.iter().zip(&base.workload);
-        let is_resized = entries.any(|(entry, original)| entry.schedule != original.schedule);
+        let is_resized = scenario.workload.len() < base.workload.len()
+            || entries.any(|(entry, original)| entry.schedule != original.schedule);
         let others = [
             (FaultFamily::Workloads, is_resized || is_walk && run.interleaving.omits_requests),
             (FaultFamily::Delays, is_walk && counters.messages > 0),

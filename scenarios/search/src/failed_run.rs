@@ -23,8 +23,10 @@ pub const ORIGINAL_EXTENSION: &str = "original.ron";
 pub enum RunChange {
     /// Each repeated workload entry has at most this many requests per node.
     FewerRequests(u64),
-    /// Each repeated workload entry has this multiple of its requests.
+    /// Each repeated workload entry has this multiple of its `count` and of its duration.
     MoreRequests(u64),
+    /// Some repeated workload entries are absent.
+    OmittedEntries,
     /// A random walk has selected the requests.
     ReorderedRequests,
     /// A random walk has kept the requests and their order, but not their times.
@@ -41,8 +43,9 @@ impl fmt::Display for RunChange {
                 write!(f, "limited each `count` in the workload to {limit}")?
             }
             RunChange::MoreRequests(factor) => {
-                write!(f, "multiplied each `count` in the workload by {factor}")?
+                write!(f, "made each repeated entry of the workload up to {factor} times as long")?
             }
+            RunChange::OmittedEntries => f.write_str("omitted some entries of the workload")?,
             RunChange::ReorderedRequests => {
                 f.write_str("may have reordered or omitted requests of the workload")?
             }
@@ -85,7 +88,9 @@ impl FailedRun {
         mut changes: Vec<RunChange>,
     ) -> FailedRun {
         changes.retain(|change| match change {
-            RunChange::FewerRequests(_) | RunChange::MoreRequests(_) => true,
+            RunChange::FewerRequests(_)
+            | RunChange::MoreRequests(_)
+            | RunChange::OmittedEntries => true,
             RunChange::ReorderedRequests => {
                 failure.is_liveness() || operations(&scenario).len() > 1
             }

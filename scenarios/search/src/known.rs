@@ -5,13 +5,12 @@ use std::path::Path;
 use derive_more::Display;
 use engine::trace::ModelChange;
 use format::stored;
-use format::{Assertion, AssertionClass, RequestSchedule, Scenario, Trust};
+use format::{Assertion, AssertionClass, Scenario, Trust};
 use run::report::Note;
 use run::{AssertionResult, AssertionStatus, FaultReport, Run, Verdict};
 use serde::{Deserialize, Serialize};
 
-use crate::chaos::perturbation::WorkloadSize;
-use crate::chaos::walk::workload_sizes;
+use crate::chaos::workloads::Workloads;
 use crate::failed_run::failure_message;
 use crate::runner::Checks;
 use crate::stated_model::exceeds_stated_model;
@@ -243,16 +242,8 @@ fn combine(
 
 /// Returns whether a search of `current` would give the `saved` run longer deadlines.
 fn is_relaxed(saved: &Scenario, current: &Scenario) -> bool {
-    let counts = |scenario: &Scenario| {
-        Vec::from_iter(scenario.workload.iter().filter_map(|it| match it.schedule {
-            RequestSchedule::Repeated { count, .. } => Some(count),
-            RequestSchedule::Once { .. } => None,
-        }))
-    };
-    let is_resized =
-        |size: WorkloadSize| counts(current).into_iter().map(|it| size.apply(it)).eq(counts(saved));
     saved.interleaving.is_some() && current.interleaving.is_none()
-        || workload_sizes(current).into_iter().any(is_resized)
+        || Workloads::new(current).is_some_and(|changes| changes.has_resized(current, saved))
 }
 
 /// Returns the results of a run, without its `sometimes` goals and expected violations.

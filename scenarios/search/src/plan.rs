@@ -200,8 +200,8 @@ impl<'p> SearchPlan<'p> {
         if let Some(message) = chaos.hosting_error.take() {
             return Err(PlanError::Hosting(message));
         }
-        if settings.after >= chaos.horizon {
-            return Err(PlanError::NoTime { after: settings.after, end: chaos.horizon });
+        if settings.after >= chaos.horizon() {
+            return Err(PlanError::NoTime { after: settings.after, end: chaos.horizon() });
         }
         if chaos.is_empty() && settings.is_explicit {
             let skipped = chaos.skipped_families().iter();

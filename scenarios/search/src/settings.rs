@@ -6,7 +6,7 @@ use kernel::time::SimDuration;
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 
-use super::chaos::generate::round_duration;
+use super::chaos::sampler::round_duration;
 use super::chaos::walk::{has_relaxed_runs, is_safety};
 use super::sampling::{Stream, one_of};
 

@@ -43,7 +43,7 @@ impl StatedFault {
             return None;
         }
         let model = format!("{:?}", stated.model);
-        let remedy = if needs_faulty_node && chaos.budget.max_faulty == 0 {
+        let remedy = if needs_faulty_node && chaos.scope.budget.max_faulty == 0 {
             format!(
                 "the protocol tolerates no faulty node here, so state their number, as in \
                  `fault_model: {model}(faulty: 1)`, or 0 for none"
@@ -89,7 +89,7 @@ enum NodeFailure {
 /// stated model, the options of the search and the scenario's own faults allow.
 pub(crate) fn exceeds_stated_model(search: Search<'_>, saved: &Scenario, run: &Run) -> bool {
     let Some(stated) = search.scenario.stated_fault_model else { return false };
-    let chosen = search.chaos.map(|it| &it.budget).filter(|it| it.is_overridden);
+    let chosen = search.chaos.map(|it| &it.scope.budget).filter(|it| it.is_overridden);
     let injects = |family| search.chaos.is_some_and(|it| it.families().contains(&family));
     let is_allowed = |failure: &NodeFailure| match failure {
         NodeFailure::Restart => {

@@ -1,6 +1,6 @@
 //! Runs a scenario, and records the steps that it takes.
 
-use engine::sim::{Interleaving, InterleavingStep, recorded_steps};
+use engine::sim::{Interleaving, InterleavingStep, StepAction, recorded_steps};
 use engine::trace::FaultNumber;
 use format::Scenario;
 use kernel::time::{SimDuration, SimTime};
@@ -33,11 +33,16 @@ pub(super) fn written(
 
 /// Returns the scenario with the steps that its walk takes, or `None` if it has no walk.
 pub(super) fn with_listed_steps(scenario: &Scenario) -> Option<Scenario> {
-    scenario.interleaving.as_ref()?.walk?;
+    let walk = scenario.interleaving.as_ref()?.walk?;
     let run = record(scenario);
     let is_listed = |fault: FaultNumber| fault.index() < scenario.faults.len();
     let last = run.interleaving.last_event.unwrap_or(u64::MAX);
-    let steps = written(recorded_steps(run.trace.as_ref()?, last, &is_listed), false);
+    let recorded = recorded_steps(run.trace.as_ref()?, last, &is_listed);
+    let mut steps = written(recorded, walk.keeps_deadlines);
+    // The times of the other steps follow from those of the timers.
+    for step in steps.iter_mut().filter(|step| step.action != StepAction::Fire) {
+        step.at = None;
+    }
     let mut listed = scenario.clone();
     listed.environment.interleaving = Some(Interleaving { steps, ..Interleaving::default() });
     if let Some(end) = run.interleaving.continued_at {

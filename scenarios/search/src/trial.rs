@@ -150,7 +150,7 @@ impl Trial {
                 matches!(it.kind, FailureKind::Panic(_) | FailureKind::Nondeterminism)
             });
         }
-        if search.chaos.is_some_and(|it| !it.baseline_has_long_timeouts)
+        if search.chaos.is_some_and(|chaos| !chaos.own_faults.cause_long_timeouts)
             && !trial.failures.is_empty()
             && let Some(wait) = added_wait(search.scenario, scenario, run)
         {

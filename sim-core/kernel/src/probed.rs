@@ -167,7 +167,7 @@ impl Liveness<AnyPort> for StaysTrue {
         let node = unmet.key.named();
         let finding = match unmet.status {
             ObligationStatus::Late(at) => format!("was false at {node} until {}", at.rounded()),
-            ObligationStatus::Violated => format!("stayed false at {node}"),
+            ObligationStatus::Violated => format!("did not become and stay true at {node}"),
             ObligationStatus::Pending => format!("was false at {node} when the run ended"),
         };
         format!("this {finding}: {}", self.description.trim_end_matches('.')).into()

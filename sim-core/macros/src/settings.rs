@@ -123,7 +123,7 @@ fn expand_enum(name: &Ident, data: &DataEnum, options: &Options) -> Result<Token
     let unique_text = (!unique_arms.is_empty()).then(|| {
         quote! {
             fn unique_text(&mut self) -> Option<&mut kernel::text::Text> {
-                #[allow(unreachable_patterns)]
+                #[allow(unreachable_patterns, reason = "every variant may have a unique field")]
                 match self { #(#unique_arms)* _ => None }
             }
         }

@@ -51,6 +51,18 @@ fn the_dispatcher_passes_its_search(runs: u64) {
 in_both_tiers!(the_dispatcher_passes_its_search, 30, 2_000);
 
 #[test]
+#[ignore = "slow: five default searches"]
+fn the_invariant_on_leases_finds_a_forgotten_promise() {
+    let finds = |seed: &u64| {
+        let output = tempfile::tempdir().unwrap();
+        let check = Check::new::<Dispatch>(DISPATCH).seed(*seed).output(output.path());
+        let report = check.set("protocol.bug", "ForgetsPromise").run().unwrap();
+        report.failures.iter().any(|failure| failure.property == "one_lease")
+    };
+    assert!((1..=5).filter(finds).count() >= 4);
+}
+
+#[test]
 fn asserting_a_promise_changes_no_fingerprint() {
     let registry = Registry::new().with::<Rumors>();
     for seed in 0..60 {

@@ -249,7 +249,7 @@ fn explore_passes_nothing_that_a_run_refutes(max_events: u64) {
     let mut compared = 0;
     for tested in library_runs(max_events).filter(|it| !it.scenario.expect_violation.is_empty()) {
         let scenario = &tested.scenario;
-        let mut limit = |now: ExplorationProgress| {
+        let mut limit = |now: ExplorationProgress, _| {
             if now.states > max_events.min(1_000) * 20 {
                 ControlFlow::Break(())
             } else {

@@ -233,7 +233,7 @@ fn an_exploration_fails_whenever_its_plain_run_does() {
         );
         let scenario = parse(builtin_registry(), &text);
         let options = ExploreOptions::new(&scenario, default_bounds(&scenario));
-        let explored = explore(&scenario, options, &mut |_| ControlFlow::Continue(()));
+        let explored = explore(&scenario, options, &mut |_, _| ControlFlow::Continue(()));
         let verdict = explored.expect("the scenario should be supported").verdict;
         assert_eq!(verdict, run_unexplained(&scenario).verdict, "{text}");
         failures += u32::from(verdict == Verdict::Fail);

@@ -4,6 +4,7 @@ mod chaos;
 mod exhaustive;
 mod fault_model;
 mod interleavings;
+mod kinds;
 mod livelocks;
 mod losses;
 mod proofs;

@@ -4,6 +4,8 @@ use std::ops::ControlFlow;
 
 use engine::sim::Bounds;
 use format::Scenario;
+use rand::{RngExt, SeedableRng};
+use rand_chacha::ChaCha8Rng;
 use run::Verdict::{self, Fail, Inconclusive, Pass};
 use search::{ExploreOptions, Omission, default_bounds, explore};
 
@@ -21,7 +23,7 @@ fn prove_scenario(scenario: &Scenario, crashes: Option<u8>) -> (Verdict, Vec<Omi
     let defaults = default_bounds(scenario);
     let bounds = Bounds { crashes: crashes.unwrap_or(defaults.crashes), ..defaults };
     let options = ExploreOptions { demands_proof: true, ..ExploreOptions::new(scenario, bounds) };
-    let result = explore(scenario, options, &mut |_| ControlFlow::Continue(()));
+    let result = explore(scenario, options, &mut |_, _| ControlFlow::Continue(()));
     let result = result.expect("the scenario should be explorable");
     (result.verdict, result.omissions)
 }
@@ -35,6 +37,35 @@ fn the_bounds_cover_the_stated_model() {
     }
     let stated = format!("{agreement}, fault_model: CrashStop(faulty: 1)");
     assert_eq!(prove(&stated, Some(0)), (Inconclusive, vec![Omission::Crashes]));
+}
+
+/// Only a counterexample can come from smaller bounds, and they find none that the full ones lack.
+#[test]
+fn rising_bounds_change_no_verdict_and_no_proof() {
+    let mut early_failures = 0;
+    for seed in 0..24 {
+        let rng = &mut ChaCha8Rng::seed_from_u64(seed);
+        let protocol = ["BestEffortMulticast", "EagerMulticast"][rng.random_range(0..2)];
+        let property = ["agreement", "uniform_agreement", "validity"][rng.random_range(0..3)];
+        let model = ["CrashStop(faulty: 1)", "CrashStop(faulty: 2)", "CrashRecovery(faulty: 0)"];
+        let scenario = scenario(&format!(
+            r#"(name: "s", nodes: 3, protocol: {protocol}, links: Assumed(Reliable), fault_model: {},
+            workload: [(at: 1ms, node: 0, do: Multicast("a"))], expect: ["eventually {property} within 1s"])"#,
+            model[rng.random_range(0..3)]
+        ));
+        let full = ExploreOptions::new(&scenario, default_bounds(&scenario));
+        let [direct, rising] = [full.bounds, Bounds::default()].map(|first_bounds| {
+            let options = ExploreOptions { first_bounds, ..full };
+            explore(&scenario, options, &mut |_, _| ControlFlow::Continue(())).unwrap()
+        });
+        assert_eq!(rising.verdict, direct.verdict, "seed {seed}");
+        if rising.counterexample.is_none() {
+            assert_eq!(rising.exploration, direct.exploration, "seed {seed}");
+            assert_eq!(rising.assertions, direct.assertions, "seed {seed}");
+        }
+        early_failures += u32::from(rising.bounds != full.bounds);
+    }
+    assert!((1..24).contains(&early_failures), "{early_failures}");
 }
 
 #[test]

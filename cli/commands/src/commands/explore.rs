@@ -29,9 +29,10 @@ use crate::signals;
 /// Arguments of `stormglass explore`.
 #[derive(Clone, Debug, Args)]
 #[command(after_help = "\
-Each bound limits one execution, over all nodes. The bounds replace the scenario's faults and all
-of its times. After an event of a run, the default for each bound except --timers is 0, and the
-scenario cannot be changed: pass --set to `run` instead. `expect_violation` is ignored.")]
+Each bound limits one execution, over all nodes. An omitted bound rises from 0 to its default. The
+bounds replace the scenario's faults and all of its times. After an event of a run, the default for
+each bound except --timers is 0, and the scenario cannot be changed: pass --set to `run` instead.
+`expect_violation` is ignored.")]
 pub struct ExploreArgs {
     /// A scenario file, or the event of a saved run after which to start, such as `latest#120`
     #[arg(value_name = "FILE|RUN#EVENT")]
@@ -102,6 +103,19 @@ impl ExploreArgs {
             essential_nodes: if self.crashes.is_some() { 0 } else { defaults.essential_nodes },
         })
     }
+
+    /// Returns the stated bounds, and 0 for the others.
+    fn first_bounds(&self) -> Bounds {
+        let restarts = self.restarts.unwrap_or(0);
+        Bounds {
+            crashes: self.crashes.unwrap_or(restarts),
+            restarts,
+            losses: self.losses.unwrap_or(0),
+            duplicates: self.duplicates.unwrap_or(0),
+            timers: self.timers.unwrap_or(0),
+            essential_nodes: 0,
+        }
+    }
 }
 
 /// Returns whether the overrides can change the events of a run.
@@ -170,6 +184,7 @@ fn explore_one(
     let options = ExploreOptions {
         from,
         bounds,
+        first_bounds: args.first_bounds(),
         states: args.states.unwrap_or(defaults.states),
         memory: args.memory.unwrap_or(defaults.memory),
         demands_proof: args.prove,

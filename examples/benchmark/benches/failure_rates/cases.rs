@@ -1,6 +1,6 @@
 //! The bugs of this crate and of the `consensus-bugs` scenario.
 
-use super::measure::Case;
+use crate::common::Case;
 
 const CONSENSUS_BUGS: &str = "../../scenarios/library/consensus/consensus-bugs.ron";
 const CONSENSUS_VARIANTS: &str = "counts-voter-twice counts-old-votes forgets-vote vote-in-memory \

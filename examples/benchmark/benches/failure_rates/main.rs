@@ -3,6 +3,8 @@
 #![expect(clippy::disallowed_types, reason = "the benchmark measures real time")]
 
 mod cases;
+#[path = "../common/mod.rs"]
+mod common;
 mod measure;
 
 use std::time::Duration;
@@ -33,7 +35,8 @@ fn main() {
     println!("| --- | --: | --: | --: | --: | --: |");
     for case in cases::all() {
         if arguments.names.is_empty() || arguments.names.contains(&case.name) {
-            println!("| `{}` | {} |", case.name, case.measure(&registry, arguments.seed, time));
+            let rate = case.with_plan(&registry, arguments.seed, |plan| Rate::measure(plan, time));
+            println!("| `{}` | {rate} |", case.name);
         }
     }
 }

@@ -4,20 +4,7 @@ use std::fmt;
 use std::ops::ControlFlow;
 use std::time::{Duration, Instant};
 
-use format::{Overrides, Scenario, Sources, Trust, read};
-use search::{
-    Activity, Observer, RandomFaults, ScenarioLoader, SearchPlan, SearchSeeds, Stop, search,
-};
-use stormglass::Registry;
-
-/// A scenario with one bug.
-pub struct Case {
-    pub name: String,
-    pub file: String,
-    pub variant: Option<String>,
-    /// The arguments of `--set`.
-    pub settings: Vec<String>,
-}
+use search::{Activity, Observer, SearchPlan, SearchSeeds, Stop, search};
 
 /// The result of searching one case on one core, without shrinking.
 pub struct Rate {
@@ -41,24 +28,12 @@ impl Observer for Deadline {
     }
 }
 
-impl Case {
-    /// Searches the runs that `seed` selects for `time`.
-    pub fn measure(&self, registry: &Registry, seed: u64, time: Duration) -> Rate {
-        let mut sources = Sources::new();
-        let scenario = self.read(&mut sources, registry);
-        let loader = ScenarioLoader {
-            sources: &sources,
-            path: &self.file,
-            trust: Trust::Received,
-            registry: registry.entries(),
-        };
-        let mut plan = SearchPlan::new(loader, &scenario);
-        plan.seed = Some(seed);
-        plan = plan.with_faults(&RandomFaults::default()).expect("the search should be possible");
-        let default_runs = plan.default_seeds().count();
+impl Rate {
+    /// Continues a search for `time`, past its failures and its budget.
+    pub fn measure(mut plan: SearchPlan<'_>, time: Duration) -> Rate {
+        let default_runs = plan.seeds.count();
         plan.seeds = SearchSeeds::unsharded(1, u32::MAX.into());
         plan.keeps_going = true;
-        plan.shrink_runs_max = None;
         let start = Instant::now();
         let report = search(&plan, &Deadline(start + time)).report;
         Rate {
@@ -70,20 +45,6 @@ impl Case {
         }
     }
 
-    fn read(&self, sources: &mut Sources, registry: &Registry) -> Scenario {
-        let text = std::fs::read_to_string(&self.file).expect("the scenario should be readable");
-        let file = sources.add(self.file.clone(), text);
-        let overrides = Overrides {
-            variant: self.variant.clone().map(|it| sources.add("--variant", it)),
-            sets: self.settings.iter().map(|it| sources.add("--set", it.clone())).collect(),
-            ..Overrides::default()
-        };
-        let parsed = read(sources, file, &overrides, registry.entries());
-        parsed.scenario.expect("the scenario should be valid")
-    }
-}
-
-impl Rate {
     /// The titles of the columns that `Display` writes.
     pub const COLUMNS: &str =
         "Failures | Runs per failure | Seconds per failure | First failing run | Default runs";

@@ -120,7 +120,9 @@ impl Scenario {
         let (max_faulty, rule) = match self.stated_fault_model.and_then(|it| it.max_faulty) {
             Some(max_faulty) => (max_faulty, "the scenario's `fault_model`"),
             None if is_byzantine && !has_byzantine_bound() => {
-                (assumptions.replicas.unwrap_or(self.nodes).saturating_sub(1) / 3, "n > 3f")
+                let replicas = assumptions.replicas.unwrap_or(self.nodes);
+                let rule = if replicas < self.nodes { "n > 3f, for n replicas" } else { "n > 3f" };
+                (replicas.saturating_sub(1) / 3, rule)
             }
             None => return assumptions,
         };

@@ -128,7 +128,8 @@ impl Variation {
     }
 }
 
-/// Returns the numbers of the faults that mark the [user's attackers](format::FaultKind::own_attackers).
+/// Returns the numbers of the faults that mark the
+/// [user's attackers](format::FaultKind::own_attackers).
 pub(crate) fn own_marks(scenario: &Scenario) -> BTreeSet<FaultNumber> {
     let faults = (0..).map(FaultNumber).zip(&scenario.faults);
     faults

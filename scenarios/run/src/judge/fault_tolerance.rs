@@ -42,7 +42,10 @@ pub(super) fn too_many_faulty(
     assumptions: &FaultAssumptions,
     outcome: &SimOutcome,
 ) -> Option<TooManyFaulty> {
-    let tolerance = assumptions.tolerance.filter(|_| scenario.expect_violation.is_empty())?;
+    if !scenario.expect_violation.is_empty() {
+        return None;
+    }
+    let tolerance = assumptions.tolerance?;
     let faulty = &outcome.faulty_nodes;
     let concurrent = outcome.outages.iter().map(|outage| lost_at(outage, outcome, faulty, &[]));
     let mut excessive = Vec::from_iter(concurrent.chain([faulty.clone()]));

@@ -1,13 +1,18 @@
 //! Profiles a run without injected faults: its timer durations, which set the protocol's time
-//! scale, and its sends.
+//! scale, its sends, and the effects of the scenario's own faults.
 
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 
 use engine::trace::{CountedSend, TraceEvent, TraceEventKind, TraceSink, ValueInfo};
+use format::Scenario;
 use kernel::id::NodeId;
 use kernel::summary::first_word;
 use kernel::time::{SimDuration, SimTime};
+use run::Run;
+use run::report::NoteCounts;
+
+use crate::long_timeouts::has_long_timeouts;
 
 /// Maximum number of timer kinds to track.
 const KINDS_MAX: usize = 64;
@@ -21,6 +26,32 @@ const TIMER_MAX: SimDuration = SimDuration::from_secs(365 * 24 * 60 * 60);
 /// The assumed length of a timeout that a protocol counts in ticks. This is the default of etcd and
 /// raft-rs.
 const TICKS_PER_TIMEOUT: u64 = 10;
+
+/// The effects of the scenario's own faults, which a search must not attribute to its random ones.
+#[derive(Clone, Debug)]
+pub(crate) struct OwnFaults {
+    /// Whether they exceed the protocol's fault tolerance. If so, no run is discarded for that.
+    pub(super) exceed_tolerance: bool,
+    /// Whether they give links long timeouts.
+    pub(crate) cause_long_timeouts: bool,
+    pub(super) crashes: u64,
+    pub(super) notes: NoteCounts,
+}
+
+impl OwnFaults {
+    pub(super) fn new(scenario: &Scenario, run: &Run) -> OwnFaults {
+        OwnFaults {
+            exceed_tolerance: run.too_many_faulty.is_some(),
+            cause_long_timeouts: has_long_timeouts(run),
+            crashes: crash_count(run),
+            notes: NoteCounts::of_run(&run.notes(scenario)),
+        }
+    }
+}
+
+pub(super) fn crash_count(run: &Run) -> u64 {
+    run.crashed.len() as u64 + run.metrics.counters.recoveries
+}
 
 /// A trace sink that collects the shortest and longest duration of each timer kind, and the
 /// activity of each node.

@@ -22,7 +22,7 @@ pub(crate) struct FaultBudget {
     pub(crate) is_overridden: bool,
     /// The nodes that may be faulty.
     candidates: Vec<u32>,
-    /// The limits of the roles, raised to what the run without random faults needs.
+    /// The limits of the roles, raised to include the faulty nodes of the baseline run.
     roles: Vec<RoleBudget>,
     /// The nodes that are unavailable in the run without random faults.
     spent: BTreeSet<NodeId>,

@@ -5,8 +5,7 @@ use format::{Delay, FaultDefinition, FaultKind, NodeSet, Probability};
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 
-use super::Chaos;
-use super::generate::{round_duration, up_to};
+use super::sampler::{FaultSampler, round_duration, up_to};
 use crate::sampling::{log_uniform, one_of};
 
 /// How often a random delay is unrelated to the protocol's timers.
@@ -34,7 +33,7 @@ impl Degradation {
     }
 }
 
-impl Chaos {
+impl FaultSampler<'_> {
     /// Degrades all channels until the horizon.
     pub(super) fn degrade_all(&self, degradation: Degradation) -> FaultDefinition {
         FaultDefinition::new(degradation.between(NodeSet::All, NodeSet::All)).until(self.horizon)
@@ -42,10 +41,10 @@ impl Chaos {
 
     /// Gives all messages a uniform delay, whose maximum is usually close to a timer's duration.
     pub(super) fn delay_all(&self, rng: &mut ChaCha8Rng) -> FaultDefinition {
-        let max = if self.timers.is_empty() || rng.random_ratio(1, FREE_DELAY_ONE_IN) {
+        let max = if self.profile.timers.is_empty() || rng.random_ratio(1, FREE_DELAY_ONE_IN) {
             self.random_duration(rng)
         } else {
-            let quarter = one_of(rng, &self.timers).as_nanos() / 4;
+            let quarter = one_of(rng, &self.profile.timers).as_nanos() / 4;
             round_duration((quarter * rng.random_range(1..=6)).max(1))
         };
         self.degrade_all(Degradation::Delay(up_to(max)))
@@ -53,7 +52,7 @@ impl Chaos {
 
     /// Delays most messages by less than a latency, and the others by a log-uniform time.
     pub(super) fn delay_some(&self, rng: &mut ChaCha8Rng) -> FaultDefinition {
-        let latency = self.latency_bound.as_nanos();
+        let latency = self.profile.latency_bound.as_nanos();
         let late = *one_of(rng, &[2, 4, 8, 16]);
         let longest = log_uniform(rng, latency.saturating_mul(4), self.horizon.as_nanos());
         let sample = |index| {

@@ -6,6 +6,8 @@ use format::{
     RequestSchedule, Scenario, WorkloadEntry,
 };
 
+use super::workloads::WorkloadChange;
+
 /// The changes that one run of a search makes to the base scenario.
 #[derive(Debug, Default)]
 pub(crate) struct Perturbation {
@@ -20,54 +22,28 @@ pub(crate) struct Perturbation {
     pub(crate) walk: Option<RandomWalk>,
     /// The guarantee that replaces the link layer.
     pub(crate) links_guarantee: Option<AssumedGuarantee>,
-    /// The size of each repeated workload entry.
-    pub(crate) workload_size: Option<WorkloadSize>,
+    pub(crate) workload: WorkloadChange,
     /// The nodes that get each of their single requests again, with another payload.
     pub(crate) repeats_requests_to: Vec<u32>,
 }
 
-/// A change to the number of requests per node of a workload entry. It keeps their rate.
-#[derive(Clone, Copy, Debug)]
-pub(crate) enum WorkloadSize {
-    AtMost(u64),
-    Times(u64),
-}
-
-impl WorkloadSize {
-    pub(crate) fn apply(self, count: Option<u64>) -> Option<u64> {
-        match self {
-            WorkloadSize::AtMost(limit) => Some(count.unwrap_or(limit).min(limit)),
-            WorkloadSize::Times(factor) => count.map(|it| it.saturating_mul(factor)),
-        }
-    }
-}
-
 impl Perturbation {
     /// Returns whether the result is valid for any values, so that the parser need not check it.
-    /// Byzantine behaviors count toward a limit, and a larger workload can be too large.
+    /// Byzantine behaviors count toward a limit.
     pub(crate) fn is_always_valid(&self, base: &Scenario) -> bool {
         let is_byzantine = |kind: &FaultKind| matches!(kind, FaultKind::Byzantine { .. });
         let added = self.faults.iter().filter(|it| is_byzantine(&it.kind)).count();
         let is_first = added == 1 && !base.faults.iter().any(|it| is_byzantine(&it.kind));
-        (added == 0 || is_first) && !matches!(self.workload_size, Some(WorkloadSize::Times(_)))
+        (added == 0 || is_first) && self.workload.is_always_valid()
     }
 
     /// Returns whether the run needs longer deadlines than the scenario has.
     pub(crate) const fn is_relaxed(&self) -> bool {
-        self.walk.is_some() || self.workload_size.is_some()
+        self.walk.is_some() || self.workload.is_some()
     }
 
     fn apply_to_workload(&self, base: &Scenario, workload: &mut Vec<WorkloadEntry>) {
-        if *workload != base.workload {
-            workload.clone_from(&base.workload);
-        }
-        for entry in workload.iter_mut() {
-            if let (Some(size), RequestSchedule::Repeated { count, .. }) =
-                (self.workload_size, &mut entry.schedule)
-            {
-                *count = size.apply(*count);
-            }
-        }
+        self.workload.apply(base, workload);
         for &node in &self.repeats_requests_to {
             let is_single = |entry: &&WorkloadEntry| {
                 let ranges = entry.node.static_ranges(base.nodes).unwrap_or_default();

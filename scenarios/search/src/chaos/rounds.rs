@@ -11,10 +11,9 @@ use kernel::time::SimDuration;
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 
-use super::Chaos;
-use super::generate::{crash, isolate, round_duration};
 use super::network::Degradation;
 use super::perturbation::Perturbation;
+use super::sampler::{FaultSampler, crash, isolate, round_duration};
 use crate::sampling::{Stream, log_uniform, one_of};
 
 /// Maximum number of rounds in a run.
@@ -51,9 +50,13 @@ impl Component {
 /// How often all restarts of a run affect the same node.
 const ONE_RESTARTED_NODE_ONE_IN: u32 = 3;
 
-impl Chaos {
+/// The generator of such runs.
+#[derive(derive_more::Deref)]
+pub(super) struct Rounds<'c>(pub(super) FaultSampler<'c>);
+
+impl Rounds<'_> {
     /// Generates the rounds of a run. Returns `None` if none of their fault families is enabled.
-    pub(super) fn generate_rounds(&self, rng: &mut ChaCha8Rng) -> Option<Perturbation> {
+    pub(super) fn generate(&self, rng: &mut ChaCha8Rng) -> Option<Perturbation> {
         let all = self.components();
         let mut enabled = Vec::new();
         while enabled.is_empty() && !all.is_empty() {
@@ -63,46 +66,45 @@ impl Chaos {
     }
 
     /// Generates the faults of a run from which the search learns how the protocol reacts to
-    /// faults. Its rounds outlast the timers.
+    /// faults. Its rounds outlast the timers if the horizon is the extended one.
     pub(super) fn generate_profiled_run(&self, number: u64) -> Perturbation {
-        let longer = self.with_extended_horizon();
         let mut components = self.components();
         components.retain(|it| {
             *it == Component::Cuts || (*it == Component::Restarts) == number.is_multiple_of(2)
         });
-        longer.rounds(&components, longer.horizon.as_nanos() / 6, &mut Stream::Profile.rng(number))
+        self.rounds(&components, self.horizon.as_nanos() / 6, &mut Stream::Profile.rng(number))
     }
 
     fn components(&self) -> Vec<Component> {
         let all = [
             (Component::LatencyTail, FaultFamily::Delays, true),
-            (Component::Loss, FaultFamily::Losses, self.is_fair_loss),
-            (Component::Duplication, FaultFamily::Losses, self.is_fair_loss),
+            (Component::Loss, FaultFamily::Losses, self.scope.is_fair_loss),
+            (Component::Duplication, FaultFamily::Losses, self.scope.is_fair_loss),
             (Component::Cuts, FaultFamily::Partitions, true),
             (Component::Restarts, FaultFamily::Restarts, true),
             (Component::ClockSteps, FaultFamily::Clocks, true),
         ];
         all.into_iter()
-            .filter(|(_, family, applies)| *applies && self.families.contains(family))
+            .filter(|(_, family, applies)| *applies && self.scope.has(*family))
             .map(|it| it.0)
             .collect()
     }
 
     /// Samples the mean length of a round, in nanoseconds.
     fn round_length(&self, rng: &mut ChaCha8Rng) -> u64 {
-        if !self.timers.is_empty() && rng.random_ratio(1, 2) {
-            return one_of(rng, &self.timers).as_nanos() / 2 * rng.random_range(1..=4);
+        if !self.profile.timers.is_empty() && rng.random_ratio(1, 2) {
+            return one_of(rng, &self.profile.timers).as_nanos() / 2 * rng.random_range(1..=4);
         }
         log_uniform(
             rng,
-            self.latency_bound.as_nanos().saturating_mul(4),
+            self.profile.latency_bound.as_nanos().saturating_mul(4),
             self.horizon.as_nanos() / 4,
         )
     }
 
     fn rounds(&self, enabled: &[Component], round: u64, rng: &mut ChaCha8Rng) -> Perturbation {
         let horizon = self.horizon.as_nanos();
-        let latency = self.latency_bound.as_nanos();
+        let latency = self.profile.latency_bound.as_nanos();
         let round = round.max(2);
         let mut perturbation = Perturbation::default();
         let rate = |rng: &mut ChaCha8Rng| {
@@ -122,8 +124,9 @@ impl Chaos {
         let restarts_per_8_rounds = *one_of(rng, &[2, 4, 8, 24]);
         let restarts_within_steps = rng.random_ratio(1, 2);
         // Restarts of a single node leave the others able to make progress.
-        let restarted =
-            rng.random_ratio(1, ONE_RESTARTED_NODE_ONE_IN).then(|| rng.random_range(0..self.nodes));
+        let restarted = rng
+            .random_ratio(1, ONE_RESTARTED_NODE_ONE_IN)
+            .then(|| rng.random_range(0..self.scope.nodes));
 
         let mut start =
             rng.random_range(0..round + horizon.saturating_sub(round.saturating_mul(ROUNDS_MAX)));
@@ -135,7 +138,7 @@ impl Chaos {
                 break;
             }
             let at = TriggerSpec::At(SimDuration::from_nanos(start));
-            let victim = rng.random_range(0..self.nodes);
+            let victim = rng.random_range(0..self.scope.nodes);
             if enabled.contains(&Component::Cuts) {
                 faults.extend(
                     self.cuts(victim, rng)
@@ -151,7 +154,7 @@ impl Chaos {
             for _ in 0..restarts {
                 let trigger = if restarts_within_steps {
                     TriggerSpec::When(TriggerEvent::AfterSends(
-                        rng.random_range(1..=self.sends_max),
+                        rng.random_range(1..=self.profile.sends_max),
                     ))
                 } else if rng.random_ratio(1, 2) {
                     at.clone()
@@ -165,7 +168,7 @@ impl Chaos {
                     round_duration(log_uniform(rng, latency / 5, latency.saturating_mul(2)));
                 faults.push(
                     crash(NodeSet::One(
-                        restarted.unwrap_or_else(|| rng.random_range(0..self.nodes)),
+                        restarted.unwrap_or_else(|| rng.random_range(0..self.scope.nodes)),
                     ))
                     .starting(trigger)
                     .lasting(downtime),
@@ -192,14 +195,14 @@ impl Chaos {
     fn cuts(&self, victim: u32, rng: &mut ChaCha8Rng) -> Vec<FaultDefinition> {
         match rng.random_range(0..4) {
             0 => Vec::new(),
-            1 if self.nodes > 3 => {
+            1 if self.scope.nodes > 3 => {
                 vec![FaultDefinition::new(FaultKind::Partition { groups: self.random_groups(rng) })]
             }
             1 | 2 => vec![isolate(NodeSet::One(victim))],
             _ => {
                 let cut = |from| {
                     let to = Vec::from_iter(
-                        (0..self.nodes).filter(|to| *to != from && rng.random_ratio(1, 2)),
+                        (0..self.scope.nodes).filter(|to| *to != from && rng.random_ratio(1, 2)),
                     );
                     (!to.is_empty()).then(|| {
                         FaultDefinition::new(FaultKind::OneWay {
@@ -208,8 +211,8 @@ impl Chaos {
                         })
                     })
                 };
-                (0..self.nodes.min(SENDERS_MAX))
-                    .map(|offset| (victim + offset) % self.nodes)
+                (0..self.scope.nodes.min(SENDERS_MAX))
+                    .map(|offset| (victim + offset) % self.scope.nodes)
                     .filter_map(cut)
                     .collect()
             }

@@ -8,10 +8,9 @@ use rand::seq::IndexedRandom;
 use rand_chacha::ChaCha8Rng;
 use registry::marks;
 
-use super::Chaos;
-use super::generate::{crash, isolate, pause};
 use super::network::Degradation;
 use super::perturbation::Perturbation;
+use super::sampler::{FaultSampler, crash, isolate, pause};
 use crate::sampling::{fault_probability, one_of};
 
 /// Maximum length of a series that the link's own events trigger. Each lost retransmission doubles
@@ -31,15 +30,19 @@ const EVERY_EVENT_ONE_IN: u32 = 4;
 /// How often the restarts of a series interrupt steps.
 const WITHIN_STEPS_ONE_IN: u32 = 3;
 
-impl Chaos {
+/// The generator of storms.
+#[derive(derive_more::Deref)]
+pub(super) struct Storm<'c>(pub(super) FaultSampler<'c>);
+
+impl Storm<'_> {
     /// Generates a storm: a fault that fires again after every few events of one kind. Most storms
     /// also raise message latencies to about the length of the protocol's timers.
     ///
     /// Returns `None` if no repeatable fault family is enabled or no event can serve as a trigger.
-    pub(super) fn generate_storm(&self, rng: &mut ChaCha8Rng) -> Option<Perturbation> {
+    pub(super) fn generate(&self, rng: &mut ChaCha8Rng) -> Option<Perturbation> {
         let mut faults = vec![Restarts, Pauses, Partitions];
-        faults.retain(|family| self.families.contains(family));
-        if faults.is_empty() || self.marks.len() + self.kinds.len() == 0 {
+        faults.retain(|family| self.scope.has(*family));
+        if faults.is_empty() || self.profile.marks.len() + self.profile.kinds.len() == 0 {
             return None;
         }
         let mut perturbation = Perturbation::default();
@@ -49,19 +52,17 @@ impl Chaos {
         if rng.random_ratio(1, TWO_SERIES_ONE_IN) {
             self.add_fault_series(&faults, rng, &mut perturbation);
         }
-        if self.families.contains(&FaultFamily::Delays) && !rng.random_ratio(1, NO_DELAYS_ONE_IN) {
+        if self.scope.has(FaultFamily::Delays) && !rng.random_ratio(1, NO_DELAYS_ONE_IN) {
             perturbation.faults.push(self.delay_all(rng));
         }
-        if self.is_fair_loss
-            && self.families.contains(&FaultFamily::Losses)
+        if self.scope.is_fair_loss
+            && self.scope.has(FaultFamily::Losses)
             && rng.random_ratio(1, DUPLICATES_ONE_IN)
         {
             let duplication = Degradation::Duplication(fault_probability(rng));
             perturbation.faults.push(self.degrade_all(duplication));
         }
-        if self.families.contains(&FaultFamily::TargetedDelays)
-            && rng.random_ratio(1, LATE_MESSAGE_ONE_IN)
-        {
+        if self.scope.has(FaultFamily::TargetedDelays) && rng.random_ratio(1, LATE_MESSAGE_ONE_IN) {
             self.delay_message(rng, &mut perturbation);
         }
         Some(perturbation)
@@ -76,11 +77,11 @@ impl Chaos {
         perturbation: &mut Perturbation,
     ) {
         let fault = *one_of(rng, faults);
-        let event = rng.random_range(0..self.marks.len() + self.kinds.len());
+        let event = rng.random_range(0..self.profile.marks.len() + self.profile.kinds.len());
         let first = rng.random_range(1..=4);
         let repetitions = rng.random_range(4..14);
         let is_link_mark = |(mark, _): &(&str, _)| marks::LINKS.iter().any(|it| it.name == *mark);
-        let repetitions = if self.marks.get(event).is_some_and(is_link_mark) {
+        let repetitions = if self.profile.marks.get(event).is_some_and(is_link_mark) {
             repetitions.min(LINK_REPETITIONS_MAX)
         } else {
             repetitions
@@ -90,13 +91,13 @@ impl Chaos {
             if rng.random_ratio(1, EVERY_EVENT_ONE_IN) { 1 } else { rng.random_range(1..=6) };
         // A short crash tests the loss of volatile state. A long one tests the absence of the node.
         let duration = if fault == Restarts && rng.random_ratio(1, 2) {
-            self.latency_bound
+            self.profile.latency_bound
         } else {
             self.random_duration(rng)
         };
         // Isolate either the node that last emitted a mark, such as the leader, or a random node.
         let target_mark = if fault == Partitions && rng.random_ratio(1, 2) {
-            self.marks.choose(rng)
+            self.profile.marks.choose(rng)
         } else {
             None
         };
@@ -104,13 +105,13 @@ impl Chaos {
         let interrupts_steps = fault == Restarts && rng.random_ratio(1, WITHIN_STEPS_ONE_IN);
         for repetition in 0..repetitions {
             let count = first + repetition * step;
-            let trigger = TriggerSpec::When(match self.marks.get(event) {
+            let trigger = TriggerSpec::When(match self.profile.marks.get(event) {
                 _ if interrupts_steps => {
-                    TriggerEvent::AfterSends(rng.random_range(1..=self.sends_max))
+                    TriggerEvent::AfterSends(rng.random_range(1..=self.profile.sends_max))
                 }
                 Some((mark, _)) => TriggerEvent::Mark { name: (*mark).to_owned(), count },
                 None => TriggerEvent::AfterRecv {
-                    kind: self.kinds[event - self.marks.len()].0.to_owned(),
+                    kind: self.profile.kinds[event - self.profile.marks.len()].0.to_owned(),
                     count,
                 },
             });
@@ -120,7 +121,7 @@ impl Chaos {
                 (Restarts, _) => crash(NodeSet::All),
                 (Pauses, _) => pause(NodeSet::All),
                 (_, Some((mark, _))) => isolate(NodeSet::Marked((*mark).to_owned())),
-                (_, None) => isolate(NodeSet::One(rng.random_range(0..self.nodes))),
+                (_, None) => isolate(NodeSet::One(rng.random_range(0..self.scope.nodes))),
             };
             perturbation.faults.push(fault.starting(trigger).lasting(duration));
         }

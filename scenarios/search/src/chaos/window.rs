@@ -12,10 +12,9 @@ use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 use run::percentile;
 
-use super::Chaos;
-use super::generate::round_duration;
 use super::network::Degradation;
 use super::perturbation::Perturbation;
+use super::sampler::{FaultSampler, round_duration};
 
 /// The time that the last request of an entry without `until` is assumed to take.
 const REQUEST_DURATION: SimDuration = SimDuration::from_secs(1);
@@ -47,7 +46,11 @@ fn estimate_period(entry: &WorkloadEntry) -> Range<SimDuration> {
     from..until.iter().copied().chain(by_count).min().unwrap_or(SimDuration::MAX)
 }
 
-impl Chaos {
+/// The period of the faults, which ends at the horizon.
+#[derive(derive_more::Deref)]
+pub(super) struct Window<'c>(pub(super) FaultSampler<'c>);
+
+impl Window<'_> {
     /// Makes the faults of a run end by the horizon, except for those that stop or isolate a node
     /// permanently.
     pub(super) fn confine(
@@ -66,7 +69,7 @@ impl Chaos {
         let kind = Degradation::Delay(Delay::Fixed(late.extra_delay))
             .between(NodeSet::One(late.message.from), NodeSet::One(late.message.to));
         let trigger = TriggerSpec::When(TriggerEvent::AfterSends(late.message.number - 1));
-        FaultDefinition::new(kind).starting(trigger).lasting(self.latency_bound)
+        FaultDefinition::new(kind).starting(trigger).lasting(self.profile.latency_bound)
     }
 
     /// Returns whether the fault starts before the horizon.

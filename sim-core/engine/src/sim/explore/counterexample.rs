@@ -34,7 +34,6 @@ pub(super) fn counterexample(
     let mut transitions = Vec::new();
     let mut clock = start.at;
     let mut intervals = 0;
-    let mut postponed = 0;
     let cluster = &system.locals.engine.cluster;
     // The duration of each armed timer, by node and encoding.
     let mut durations = BTreeMap::new();
@@ -96,7 +95,6 @@ pub(super) fn counterexample(
         if step != InterleavingStep::new(StepAction::Boot, node) {
             steps.push(step);
         }
-        postponed += usize::from(lost.is_some());
         steps.extend(lost.map(|it| postponed_loopback(locals, node, it)));
         let mut next = Vec::new();
         system.write_successor(state, &transition, &mut next);
@@ -105,7 +103,6 @@ pub(super) fn counterexample(
     for local in system.state(&words).locals {
         let local = &system.locals.states[*local as usize];
         let oldest = local.loopback.first();
-        postponed += usize::from(oldest.is_some());
         steps.extend(oldest.map(|it| postponed_loopback(&system.locals, local.node, *it)));
     }
     // The messages of crashed nodes could still meet an obligation.
@@ -127,7 +124,7 @@ pub(super) fn counterexample(
         violated: path.violated,
         after: start.event,
         end: clock.after(STEP_INTERVAL.saturating_mul(timed_steps.count() as u64)),
-        length: steps.len() - postponed,
+        length: steps.iter().filter(|step| !step.is_loopback()).count(),
         steps,
         ending: path.ending,
     })

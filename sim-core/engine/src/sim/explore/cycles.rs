@@ -57,7 +57,13 @@ impl StateGraph {
         }
     }
 
-    /// Adds the next state in the order of discovery, with all of its transitions.
+    /// Gives the next number to the state with this fingerprint.
+    pub(super) fn discover(&mut self, fingerprint: u64) {
+        self.numbers.insert(fingerprint, to_id(self.numbers.len()));
+    }
+
+    /// Adds the next state in the order of discovery, with all of its transitions. Their targets
+    /// must have been discovered.
     #[inline(never)]
     pub(super) fn add(
         &mut self,
@@ -70,13 +76,8 @@ impl StateGraph {
             checkers: state.checkers,
             has_timer: system.has_timer(state),
         });
-        for transition in transitions {
-            let next_number = to_id(self.numbers.len());
-            let target = *self.numbers.entry(transition.fingerprint).or_insert(next_number);
-            if !system.is_optional(state, transition) {
-                self.targets.push(target);
-            }
-        }
+        let required = transitions.iter().filter(|step| !system.is_optional(state, step));
+        self.targets.extend(required.filter_map(|step| self.numbers.get(&step.fingerprint)));
     }
 
     /// Finds the states that a cycle leads to, and returns whether there are any. They are the ones

@@ -6,7 +6,7 @@ use kernel::random::mix;
 
 use super::counterexample::{Path, counterexample};
 use super::cycles::StateGraph;
-use super::local::{Locals, Status};
+use super::local::{Input, Locals, Status};
 use super::transitions::{State, System, Transition};
 use super::{
     Abort, Bounds, CounterexampleEnd, Exploration, ExplorationEnd, ExplorationProgress, Mode, Part,
@@ -17,6 +17,10 @@ use crate::sim::ids::node_id;
 
 /// The number of states that are expanded between two progress reports.
 const REPORT_INTERVAL: usize = 256;
+
+/// The number of consecutive loopbacks that add no depth. Without a limit, a node that keeps sending
+/// messages to itself would hide all other steps.
+const FREE_LOOPBACKS: u32 = 16;
 
 /// Maximum number of the states of nodes that the result of a stopped search contains.
 const SAMPLED_STATES: usize = 500;
@@ -144,7 +148,7 @@ impl<'e, 's> Search<'e, 's> {
         };
         let result = match violated {
             Some(property) => {
-                ControlFlow::Break(Some(search.path(Violated::Property(property), None)))
+                ControlFlow::Break(Some(search.path(Violated::Property(property), 0)))
             }
             None => search.visit_all(&initial, report)?,
         };
@@ -193,10 +197,7 @@ impl<'e, 's> Search<'e, 's> {
                 let state = self.system.state(&tail[..length as usize]);
                 rest = &tail[length as usize..];
                 self.peak_frontier = self.peak_frontier.max(level.len() + next.len());
-                let is_full = self.parents.len() > u32::MAX as usize / 2;
-                if self.expanded.is_multiple_of(REPORT_INTERVAL)
-                    && (is_full || report(self.progress()).is_break())
-                {
+                if self.should_stop(self.expanded, report) {
                     return Ok(ControlFlow::Break(None));
                 }
                 is_booting = self.system.next_to_boot(state).is_some();
@@ -209,10 +210,58 @@ impl<'e, 's> Search<'e, 's> {
             if next.is_empty() {
                 return Ok(self.check_cycles(report));
             }
-            self.depth += u32::from(!is_booting);
             level.clear();
             std::mem::swap(&mut level, &mut next);
+            if let end @ ControlFlow::Break(_) = self.add_loopback_states(&mut level, report)? {
+                return Ok(end);
+            }
+            self.depth += u32::from(!is_booting);
         }
+    }
+
+    /// Appends the new states that loopbacks lead to from those of a `level`, none of which has been
+    /// expanded. The states thus stay in the order of their numbers.
+    fn add_loopback_states(
+        &mut self,
+        level: &mut Vec<u32>,
+        report: &mut dyn FnMut(ExplorationProgress) -> ControlFlow<()>,
+    ) -> Result<ControlFlow<Option<Path>>, Abort> {
+        let mut number = self.expanded;
+        let mut start = 0;
+        let mut added = Vec::new();
+        let mut transitions = Vec::new();
+        for _ in 0..FREE_LOOPBACKS {
+            let mut rest = &level[start..];
+            while let Some((&length, tail)) = rest.split_first() {
+                let state = self.system.state(&tail[..length as usize]);
+                rest = &tail[length as usize..];
+                self.peak_frontier = self.peak_frontier.max(level.len() + 2 * added.len());
+                if self.should_stop(number, report) {
+                    return Ok(ControlFlow::Break(None));
+                }
+                self.system.expand_loopbacks(state, &mut transitions)?;
+                let numbered = (0..).zip(&transitions);
+                let loopbacks = numbered.filter(|(_, step)| step.input == Input::Loopback);
+                if let Some(path) = self.follow(number, state, loopbacks, &mut added) {
+                    return Ok(ControlFlow::Break(Some(path)));
+                }
+                number += 1;
+            }
+            start = level.len();
+            level.append(&mut added);
+        }
+        Ok(ControlFlow::Continue(()))
+    }
+
+    /// Reports the progress if that is due at the state with this number.
+    #[inline]
+    fn should_stop(
+        &self,
+        number: usize,
+        report: &mut dyn FnMut(ExplorationProgress) -> ControlFlow<()>,
+    ) -> bool {
+        let is_full = self.parents.len() > u32::MAX as usize / 2;
+        number.is_multiple_of(REPORT_INTERVAL) && (is_full || report(self.progress()).is_break())
     }
 
     /// Checks a state and its transitions, and appends its new successors to `next`.
@@ -226,16 +275,38 @@ impl<'e, 's> Search<'e, 's> {
         if self.system.expand(state, transitions)? {
             self.quiescent_states += 1;
             if let Some(property) = self.system.observers.check_quiescent(state.checkers) {
-                let path = self.path(Violated::Property(property), None);
+                let path = self.path(Violated::Property(property), self.expanded);
                 return Ok(Some(Path { ending: CounterexampleEnd::Quiescence, ..path }));
             }
         }
         self.visited.prefetch(transitions);
         self.transitions += transitions.len() as u64;
-        for (index, transition) in (0..).zip(transitions.iter()) {
+        if let Some(path) = self.follow(self.expanded, state, (0..).zip(transitions.iter()), next) {
+            return Ok(Some(path));
+        }
+        if let Some(graph) = &mut self.graph {
+            graph.add(&self.system, state, transitions);
+        }
+        Ok(None)
+    }
+
+    /// Checks some transitions of the state with this number, each with its index, and appends
+    /// their new targets to `next`. Returns the path to a violation, if there is one.
+    #[inline]
+    fn follow<'t>(
+        &mut self,
+        number: usize,
+        state: State<'_>,
+        transitions: impl Iterator<Item = (u32, &'t Transition)>,
+        next: &mut Vec<u32>,
+    ) -> Option<Path> {
+        for (index, transition) in transitions {
             let mut violated = transition.violated;
             if violated.is_none() && self.visited.insert(transition.fingerprint) {
-                self.parents.push(Parent { state: to_id(self.expanded), transition: index });
+                self.parents.push(Parent { state: to_id(number), transition: index });
+                if let Some(graph) = &mut self.graph {
+                    graph.discover(transition.fingerprint);
+                }
                 let start = next.len();
                 next.push(0);
                 self.system.write_successor(state, transition, next);
@@ -244,13 +315,12 @@ impl<'e, 's> Search<'e, 's> {
                     self.check_invariants(self.system.state(&next[start + 1..]), transition.node);
             }
             if let Some(violated) = violated {
-                return Ok(Some(self.path(violated, Some(index))));
+                let mut path = self.path(violated, number);
+                path.transitions.push(index);
+                return Some(path);
             }
         }
-        if let Some(graph) = &mut self.graph {
-            graph.add(&self.system, state, transitions);
-        }
-        Ok(None)
+        None
     }
 
     /// Checks the infinite executions, after all states have been expanded. Breaks with the path to
@@ -300,11 +370,9 @@ impl<'e, 's> Search<'e, 's> {
         violated.map(Violated::Property)
     }
 
-    /// Returns the path to the state that is being expanded, optionally followed by one of its
-    /// transitions.
-    fn path(&self, violated: Violated, last: Option<u32>) -> Path {
-        let mut transitions = self.transitions_to(self.expanded);
-        transitions.extend(last);
+    /// Returns the path to the state with this number.
+    fn path(&self, violated: Violated, state: usize) -> Path {
+        let transitions = self.transitions_to(state);
         Path { violated, transitions, ending: CounterexampleEnd::Violation }
     }
 

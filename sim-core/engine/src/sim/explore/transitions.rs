@@ -242,6 +242,25 @@ impl<'e, 's> System<'e, 's> {
         Ok(is_quiescent && self.budgets.excess(is_down) == 0)
     }
 
+    /// Replaces the contents of `out` with those first transitions of [`System::expand`] that include
+    /// the deliveries of all loopbacks.
+    pub(super) fn expand_loopbacks(
+        &mut self,
+        state: State<'_>,
+        out: &mut Vec<Transition>,
+    ) -> Result<(), Abort> {
+        out.clear();
+        let has_loopback = |id: &u32| !self.locals.states[*id as usize].loopback.is_empty();
+        if state.locals.iter().any(has_loopback) && self.next_to_boot(state).is_none() {
+            let shared = self.shared[state.shared as usize];
+            self.add_loopbacks(
+                Source { state, fingerprint: self.fingerprint(state), shared },
+                out,
+            )?;
+        }
+        Ok(())
+    }
+
     /// Adds the deliveries of the messages from nodes to themselves, and returns whether there are
     /// any. If they are immediate, also adds the crashes that lose them.
     fn add_loopbacks(

@@ -58,6 +58,12 @@ pub struct RandomWalk {
     pub steps: u32,
     /// Whether nodes can crash and restart. With a recovery mark, one node recovers at a time.
     pub restarts: bool,
+    /// The bridge that replaces the walk's other cuts and restarts, if any. It needs `restarts`.
+    pub bridge: Option<Bridge>,
+    /// Whether the timers of all nodes fire in the order of their deadlines, and wait only for those.
+    /// A leader then keeps its followers and its lease. Otherwise, each timer waits for its whole
+    /// duration. A list of such steps needs the times of the firings.
+    pub keeps_deadlines: bool,
     /// Whether messages can be duplicated.
     pub duplicates: bool,
     /// Whether no message arrives after one from a later incarnation of its sender, as on a
@@ -70,6 +76,18 @@ pub struct RandomWalk {
 impl RandomWalk {
     /// Maximum number of nodes.
     pub const NODES_MAX: u32 = 16;
+}
+
+/// The two sides of a partition, and a node that reaches both. That node restarts whenever it
+/// turns from one peer to another.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Bridge {
+    /// The node between the sides.
+    pub node: NodeId,
+    /// The sides, with one bit for each node. The other nodes reach all nodes.
+    pub sides: [u32; 2],
+    /// The number of steps before the sides part. Many protocols heed only a rival that has kept up.
+    pub after: u32,
 }
 
 /// The way in which a run followed its interleaving.

@@ -39,6 +39,9 @@ impl Walker {
         effects: &[ErasedEffect],
         overlay: &Overlay,
     ) -> Option<u64> {
+        if let Some(turns) = &mut self.turns {
+            turns.end_step(node, effects);
+        }
         let is_novel = self.novelty.end_step(effects)?;
         if let Some(length) = self.tear(effects) {
             self.down = Some(node);

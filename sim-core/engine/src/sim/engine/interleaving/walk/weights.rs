@@ -1,7 +1,7 @@
 //! The chance of each pending event to be the next step of a walk.
 
 use kernel::canonical::{Digest, digest};
-use kernel::time::SimDuration;
+use kernel::time::{SimDuration, SimTime};
 
 use super::stream::Stream;
 use super::{MESSAGE_DRAWS, ON_TIME, TIMER_DRAWS, Walker};
@@ -12,6 +12,8 @@ use crate::sim::net::NetworkState;
 
 /// The candidates for the weight of a timer kind.
 const TIMER_WEIGHTS: [u32; 5] = [3_000, 1_000, 1_000, 300, 100];
+/// The divisor of that weight at a bridge, which should serve the two sides, and not compete.
+const BRIDGE_TIMER_DIVISOR: u32 = 10;
 /// The candidates for the percentage of the messages of one kind that are held.
 const HELD_PERCENTS: [u32; 7] = [0, 0, 10, 30, 30, 60, 90];
 
@@ -19,7 +21,8 @@ impl Walker {
     /// Computes the cumulative weights, and returns the total. An event has no weight across the
     /// cut, or behind an earlier request to the same node, an earlier message on the same FIFO
     /// channel, or an earlier timer of the same node that is not longer.
-    pub(super) fn add_weights(&mut self, events: &[PendingEvent]) -> u64 {
+    pub(super) fn add_weights(&mut self, events: &[PendingEvent], now: SimTime) -> u64 {
+        let longest_wait = self.longest_wait(events, now);
         let mut busy_queues = [0_u32; RandomWalk::NODES_MAX as usize];
         let mut shortest_timers = [SimDuration::MAX; RandomWalk::NODES_MAX as usize];
         let mut has_request = false;
@@ -31,7 +34,7 @@ impl Walker {
             }
             if let PendingKind::Timer { duration, .. } = event.kind {
                 let shortest = &mut shortest_timers[event.node.index()];
-                if *shortest <= duration {
+                if *shortest <= duration || event.remaining(now) > longest_wait {
                     return total;
                 }
                 *shortest = duration;
@@ -52,14 +55,27 @@ impl Walker {
         total
     }
 
+    /// Returns the longest time for which the next step may wait for a timer.
+    fn longest_wait(&self, events: &[PendingEvent], now: SimTime) -> SimDuration {
+        if !self.keeps_deadlines {
+            return SimDuration::MAX;
+        }
+        let timers = events.iter().filter(|event| matches!(event.kind, PendingKind::Timer { .. }));
+        timers.map(|timer| timer.remaining(now)).min().unwrap_or(SimDuration::MAX)
+    }
+
     /// Draws the weight of a new event, whose value has this kind.
     fn weigh(&mut self, event: &PendingEvent, kind: &'static str) -> u32 {
         let of_kind = |entity| Stream::new(&self.key, entity, digest(kind).hash);
+        let is_at_bridge = self.turns.as_ref().is_some_and(|turns| turns.is_bridge(event.node));
         match event.kind {
             PendingKind::Request { .. } => {
                 let count = &mut self.weighed_requests[event.node.index()];
                 *count = count.saturating_add(1);
                 if *count <= self.events.ready_requests { self.events.request_weight } else { 0 }
+            }
+            PendingKind::Timer { .. } if is_at_bridge => {
+                of_kind(TIMER_DRAWS).choose(&TIMER_WEIGHTS) / BRIDGE_TIMER_DIVISOR
             }
             PendingKind::Timer { .. } => of_kind(TIMER_DRAWS).choose(&TIMER_WEIGHTS),
             PendingKind::Message { .. } if self.events.held_scale == 0 => ON_TIME,

@@ -16,9 +16,9 @@ use rand::seq::IndexedRandom;
 use rand_chacha::ChaCha8Rng;
 use run::Run;
 
-use super::generate::{crash, isolate, pause, round_duration, up_to};
 use super::network::Degradation;
 use super::perturbation::Perturbation;
+use super::sampler::{crash, isolate, pause, round_duration, up_to};
 use super::window::fault_window;
 use crate::sampling::{fault_probability, one_of};
 
@@ -28,8 +28,9 @@ const MILLISECOND: u64 = 1_000_000;
 const SERIES_MAX: u64 = 3;
 const SLOT_MIN: u64 = 2_000 * MILLISECOND;
 
+/// The generator of those faults.
 #[derive(Clone, Debug)]
-pub(crate) struct TimedFaults {
+pub(super) struct BlackBoxFaults {
     /// The period of the faults, in nanoseconds.
     window: Range<u64>,
     /// Whether faults can aim at the startup and at marks, which can come before the window.
@@ -43,8 +44,8 @@ pub(crate) struct TimedFaults {
     sync_mark: Option<&'static str>,
 }
 
-impl TimedFaults {
-    pub(super) fn new(scenario: &Scenario, baseline: &Run, after: SimDuration) -> TimedFaults {
+impl BlackBoxFaults {
+    pub(super) fn new(scenario: &Scenario, baseline: &Run, after: SimDuration) -> BlackBoxFaults {
         let window = fault_window(scenario);
         let (clients, servers): (Vec<_>, Vec<_>) = (0..scenario.nodes)
             .partition(|it| scenario.protocol.roles.accepts_requests(NodeId(*it)));
@@ -52,7 +53,7 @@ impl TimedFaults {
         let is_target = |name: &str| {
             Some(name) == sync_mark || scenario.protocol.entry.scenario_marks().any(|it| it == name)
         };
-        TimedFaults {
+        BlackBoxFaults {
             window: window.start.max(after).as_nanos()..window.end.as_nanos(),
             may_start_early: after == SimDuration::ZERO,
             nodes: scenario.nodes,
