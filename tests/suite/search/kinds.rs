@@ -170,3 +170,20 @@ fn another_workload_keeps_single_requests_and_the_stated_end() {
     }
     assert_eq!(Vec::from_iter(seen), [(1, false), (2, false), (2, true), (3, false), (3, true)]);
 }
+
+#[test]
+fn an_until_stays_before_a_later_entry() {
+    let base = scenario(
+        r#"(name: "s", nodes: 2, protocol: BestEffortMulticast, links: Assumed(Reliable),
+        chaos: (except: [Pauses]), expect: ["always no_creation"],
+        workload: [(every: 10ms, until: 30ms, node: 0, do: Multicast("a")),
+            (every: 10ms, at: 50ms, until: 60ms, node: 0, do: Multicast("b"))])"#,
+    );
+    let mut ends = BTreeSet::new();
+    for entry in searched_runs(&base, 200).iter().flat_map(|run| &run.workload) {
+        if let RequestSchedule::Repeated { until, .. } = entry.schedule {
+            ends.extend(until);
+        }
+    }
+    assert_eq!(Vec::from_iter(ends), [30, 60, 90].map(SimDuration::from_millis));
+}

@@ -122,6 +122,21 @@ fn scripted_crash_counts_toward_fault_limit() {
     assert!(count_failures(text, FaultFamily::Crashes, Some(3)) > 0);
 }
 
+/// Overlapping writes leave several possible states, from each of which the checker continues.
+#[test]
+fn the_register_with_concurrent_clients_passes_its_search() {
+    let text = include_str!("../../../scenarios/library/replication/quorum-register.ron");
+    let sources = Sources::new();
+    let scenario = scenario(text);
+    let chaos = Chaos::new(&scenario, &scenario.chaos);
+    let loader = scenario_loader(&sources, builtin_registry().entries());
+    let search = Search { loader, scenario: &scenario, chaos: Some(&chaos) };
+    search.run(&SearchSeeds::unsharded(1, 20), 2, &never_cancel, &mut |trial| {
+        assert_eq!(trial.failures, [], "seed {}", trial.seed);
+        never_cancel()
+    });
+}
+
 /// Paxos tolerates slow disks, but not disks that lose acknowledged writes.
 #[test]
 fn disks_lose_writes_only_beyond_fault_model() {

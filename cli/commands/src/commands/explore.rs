@@ -37,10 +37,10 @@ pub struct ExploreArgs {
     /// A scenario file, or the event of a saved run after which to start, such as `latest#120`
     #[arg(value_name = "FILE|RUN#EVENT")]
     pub start: PathBuf,
-    /// Maximum number of crashes [default: enough for `faults` and `fault_model`]
+    /// Maximum number of crashes [default: enough for `faults` and a stated `fault_model`]
     #[arg(long, value_name = "N")]
     pub crashes: Option<u8>,
-    /// Maximum number of restarts [default: enough for `faults` and `fault_model`]
+    /// Maximum number of restarts [default: enough for `faults` and a stated `fault_model`]
     #[arg(long, value_name = "N")]
     pub restarts: Option<u8>,
     /// Maximum number of lost messages [default: 1 if the scenario loses messages, otherwise 0]

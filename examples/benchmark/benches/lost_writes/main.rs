@@ -1,5 +1,5 @@
 //! Measures the search on generated bugs: each protocol with a disk loses each kind of its
-//! writes in turn. Fails if a default search misses a loss that is not known to be harmless.
+//! writes in turn. Fails if a default search passes a mutant that is not listed as a survivor.
 
 #[path = "../common/mod.rs"]
 mod common;
@@ -12,6 +12,7 @@ use std::process::ExitCode;
 use clap::Parser;
 use common::Case;
 use mutant::{Kind, writes};
+use protocols::Survival::{Harmless, Missed};
 use search::search;
 use stormglass::Registry;
 
@@ -55,14 +56,14 @@ impl Searcher {
         let mut is_expected = true;
         for (kind, cases) in writers {
             let failure = cases.iter().find_map(|case| self.first_failure(case, Some(kind)));
-            let harmless = protocols::harmless(protocol, kind);
-            is_expected &= failure.is_some() != harmless.is_some();
-            let result = match (failure, harmless) {
-                (Some(failure), None) => format!("found in {failure}"),
-                (None, Some(reason)) => format!("harmless: {reason}"),
-                (Some(failure), Some(_)) => format!("**listed as harmless**, but fails {failure}"),
-                (None, None) => "**missed**".to_owned(),
+            let (result, is_known) = match (failure, protocols::survival(protocol, kind)) {
+                (Some(failure), Some(Harmless(_))) => (format!("**not harmless**: {failure}"), false),
+                (Some(failure), _) => (format!("found in {failure}"), true),
+                (None, Some(Harmless(reason))) => (format!("harmless: {reason}"), true),
+                (None, Some(Missed(reason))) => (format!("missed: {reason}"), true),
+                (None, None) => ("**missed**".to_owned(), false),
             };
+            is_expected &= is_known;
             println!("| `{protocol}` | `{kind}` | {result} |");
         }
         is_expected

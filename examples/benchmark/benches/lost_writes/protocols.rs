@@ -10,6 +10,7 @@ use stormglass::messaging::partitioned_log::{PartitionedLogSettings, QuorumLogSe
 use stormglass::messaging::{publish_subscribe, queue, saga};
 use stormglass::{Registry, consensus, replication, rpc, services};
 
+use self::Survival::{Harmless, Missed};
 use crate::common::Case;
 use crate::mutant::{Kind, Mutant};
 
@@ -46,12 +47,32 @@ pub const PROTOCOLS: [(&str, &[&str]); 19] = [
     ("Topics", &["messaging/topics", "configurations/subscribers"]),
 ];
 
-/// The kinds of write whose loss violates no property, each with its protocol and the reason.
-const HARMLESS: [(&str, Kind, &str); 0] = [];
+/// The reason why a default search passes a mutant.
+#[derive(Clone, Copy)]
+pub enum Survival {
+    /// The loss violates no property.
+    Harmless(&'static str),
+    /// It does, but the search does not find out how.
+    Missed(&'static str),
+}
 
-/// Returns the reason why a protocol can lose the writes of a kind, if it can.
-pub fn harmless(protocol: &str, kind: Kind) -> Option<&'static str> {
-    HARMLESS.iter().find(|entry| (entry.0, entry.1) == (protocol, kind)).map(|entry| entry.2)
+const RESENDS: Survival = Harmless("the producer sends the event again, and the broker drops it");
+const REREADS: Survival = Harmless("a consumer reads the records again, which at-least-once allows");
+
+/// The mutants that survive, each with its protocol and the kind of its lost writes.
+const SURVIVORS: &[(&str, Kind, Survival)] = &[
+    ("Vr", "View", Missed("it is `ForgetsView`, whose witness has two restarts and late messages")),
+    ("ThreePhaseCommit", "Decided", Harmless("its fault model has no restarts")),
+    ("Queue", "DeadLettered", Harmless("the message is delivered again, and fails again")),
+    ("Queue", "Sent", RESENDS),
+    ("Queue", "TransactionEnded", Harmless("the broker asks again, and enqueues no second copy")),
+    ("PartitionedLog", "Committed", REREADS),
+    ("PartitionedLog", "Sent", RESENDS),
+];
+
+/// Returns the reason why a mutant survives, if it is known to.
+pub fn survival(protocol: &str, kind: Kind) -> Option<Survival> {
+    SURVIVORS.iter().find(|entry| (entry.0, entry.1) == (protocol, kind)).map(|entry| entry.2)
 }
 
 /// Returns the case of a scenario in [`PROTOCOLS`].

@@ -272,6 +272,10 @@ impl<'a, S: SequentialSpec> Search<'a, S> {
         self.stack.clear();
         self.seen.clear();
         for start in starts {
+            // The levels of the successful search remain, and would pass for the parents of the next.
+            if goal != Goal::All && !self.final_states.is_empty() {
+                break;
+            }
             let mut used = start.used.clone();
             used.resize(self.history.pending.len(), 0);
             if mode == SearchMode::Relaxed {

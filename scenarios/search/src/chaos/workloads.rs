@@ -147,13 +147,27 @@ impl WorkloadSize {
             WorkloadSize::AtMost(limit) => *count = Some(count.unwrap_or(limit).min(limit)),
             WorkloadSize::Times(factor) => {
                 *count = count.map(|count| count.saturating_mul(factor));
-                let latest = if base.has_default_end() { SimDuration::MAX } else { base.stop.at };
                 *until = until.map(|until| {
                     let length = until.saturating_sub(*from).saturating_mul(factor);
-                    from.saturating_add(length).min(latest).max(until)
+                    from.saturating_add(length).min(latest_end(base, until)).max(until)
                 });
             }
         }
         resized
+    }
+}
+
+/// Returns the time to which an entry that ends at `until` can be extended.
+fn latest_end(base: &Scenario, until: SimDuration) -> SimDuration {
+    let starts_later = |entry: &WorkloadEntry| match entry.schedule {
+        RequestSchedule::Once { at } | RequestSchedule::Repeated { from: at, .. } => at >= until,
+    };
+    if base.workload.iter().any(starts_later) {
+        // A later phase, such as a final flush, can rely on the pause before it.
+        until
+    } else if base.has_default_end() {
+        SimDuration::MAX
+    } else {
+        base.stop.at
     }
 }

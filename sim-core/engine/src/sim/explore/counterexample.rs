@@ -124,7 +124,7 @@ pub(super) fn counterexample(
         violated: path.violated,
         after: start.event,
         end: clock.after(STEP_INTERVAL.saturating_mul(timed_steps.count() as u64)),
-        length: steps.iter().filter(|step| !step.is_loopback()).count(),
+        length: steps.iter().filter(|step| !step.is_loopback() || !step.choices.is_empty()).count(),
         steps,
         ending: path.ending,
     })

@@ -229,6 +229,7 @@ impl<'e, 's> Search<'e, 's> {
         let mut number = self.expanded;
         let mut start = 0;
         let mut added = Vec::new();
+        let mut free: Vec<u32> = Vec::new();
         let mut transitions = Vec::new();
         for _ in 0..FREE_LOOPBACKS {
             let mut rest = &level[start..];
@@ -241,7 +242,11 @@ impl<'e, 's> Search<'e, 's> {
                 }
                 self.system.expand_loopbacks(state, &mut transitions)?;
                 let numbered = (0..).zip(&transitions);
-                let loopbacks = numbered.filter(|(_, step)| step.input == Input::Loopback);
+                free.clear();
+                free.extend(
+                    numbered.filter(|(_, step)| self.is_free(step)).map(|(index, _)| index),
+                );
+                let loopbacks = free.iter().map(|index| (*index, &transitions[*index as usize]));
                 if let Some(path) = self.follow(number, state, loopbacks, &mut added) {
                     return Ok(ControlFlow::Break(Some(path)));
                 }
@@ -251,6 +256,13 @@ impl<'e, 's> Search<'e, 's> {
             level.append(&mut added);
         }
         Ok(ControlFlow::Continue(()))
+    }
+
+    /// Returns whether a transition adds no depth. A random choice always does, because a series of
+    /// them would multiply the states of one level.
+    fn is_free(&self, transition: &Transition) -> bool {
+        let witness = &self.system.locals.witnesses[transition.outcome as usize];
+        transition.input == Input::Loopback && witness.choices.is_empty()
     }
 
     /// Reports the progress if that is due at the state with this number.
