@@ -45,13 +45,14 @@ from stormglass import Node, Safety, operation
 class Spinner(Node):
     branches = 1
 
-    def start(self):
+    @operation
+    def spin(self):
         self.digits = 1
-        if self.id == 2:
-            self.send(self.id, "tick")
+        self.send(self.id, "tick")
 
     def on_tick(self, sender):
-        self.digits = 2 * self.digits + (random.choice([0, 1]) if self.branches == 2 else 0)
+        digit = random.choice([0, 1]) if self.branches == 2 else 0
+        self.digits = (2 * self.digits + digit) % 1_000_003
         self.send(self.id, "tick")
 
     @operation
@@ -76,7 +77,7 @@ class Unfinished(Safety):
 @pytest.mark.parametrize("branches", [1, 2])
 def test_endless_messages_of_a_node_to_itself_hide_no_other_step(project, branches):
     project.write("node.py", SPINNER)
-    fields = 'links: Assumed(Reliable), workload: [(at: 0s, node: 0, do: Go)], expect: ["always unfinished"]'
+    workload = "workload: [(at: 0s, node: 2, do: Spin), (at: 0s, node: 0, do: Go)]"
+    fields = f'links: Assumed(Reliable), {workload}, stop: (events: 2000), expect: ["always unfinished"]'
     project.scenario(fields, 3, f'node: "node.py", branches: {branches}')
-    report = project.run("stormglass explore s.ron --states 50000", None)
-    assert "depth 1" in report and "budget" not in report, report
+    project.run("stormglass explore s.ron --states 20000", 1, "counterexample has 2 steps")

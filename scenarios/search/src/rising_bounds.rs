@@ -7,7 +7,7 @@ use engine::sim::{Bounds, ExplorationEnd, ExplorationProgress};
 use format::{Diagnostic, Scenario};
 
 use crate::exhaustive::{
-    ExploreOptions, ExploredScenario, Round, STATES_PER_INTERPRETED_CALL, explore_round,
+    ExploreOptions, ExploredScenario, Round, STATES_PER_INTERPRETED_CALL, covers, explore_round,
 };
 
 /// Explores every execution of a scenario within bounds. `progress` is called regularly, and can
@@ -24,25 +24,28 @@ pub fn explore(
     let divisor = u64::from(Round::PRELIMINARY_DIVISOR);
     let mut states = options.states / divisor;
     let mut memory = options.memory / divisor;
-    for bounds in preliminary_bounds(options.first_bounds, options.bounds) {
+    let last = options.bounds;
+    let mut rounds = preliminary_bounds(options.first_bounds, last).into_iter().peekable();
+    while let Some(bounds) = rounds.next() {
         let smaller = ExploreOptions { bounds, states, memory, ..options };
         // The last round reports an error, unless it finds a counterexample first.
-        let Ok(explored) = explore_round(scenario, smaller, Round::Preliminary, progress) else {
+        let Ok(explored) = explore_round(scenario, smaller, last, progress) else {
             break;
         };
-        if explored.counterexample.is_some() {
+        if explored.counterexample.is_some() || explored.bounds == last {
             return Ok(explored);
         }
         // Larger bounds would end in the same way.
         if explored.exploration.end != ExplorationEnd::Complete {
             break;
         }
+        while rounds.next_if(|next| covers(&explored.exploration, bounds, *next)).is_some() {}
         let used = explored.exploration.progress;
         let calls = used.handler_calls.saturating_mul(STATES_PER_INTERPRETED_CALL);
         states = states.saturating_sub(used.states.max(calls));
         memory = memory.saturating_sub(used.memory);
     }
-    explore_round(scenario, options, Round::Last, progress)
+    explore_round(scenario, options, last, progress)
 }
 
 /// Returns the bounds from `first` up to, but without, `last`. The faults and the timers rise in

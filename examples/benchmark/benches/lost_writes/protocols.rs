@@ -68,6 +68,10 @@ const SURVIVORS: &[(&str, Kind, Survival)] = &[
     ("Queue", "TransactionEnded", Harmless("the broker asks again, and enqueues no second copy")),
     ("PartitionedLog", "Committed", REREADS),
     ("PartitionedLog", "Sent", RESENDS),
+    ("InSyncReplicas", "Sent", RESENDS),
+    ("QuorumLog", "Sent", RESENDS),
+    ("Topics", "Dequeued", Harmless("the broker notifies again, and the subscriber drops the copy")),
+    ("Topics", "Unsubscribed", Harmless("no property forbids the events of a canceled subscription")),
 ];
 
 /// Returns the reason why a mutant survives, if it is known to.

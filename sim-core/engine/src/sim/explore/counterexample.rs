@@ -34,6 +34,7 @@ pub(super) fn counterexample(
     let mut transitions = Vec::new();
     let mut clock = start.at;
     let mut intervals = 0;
+    let mut random_loopbacks = 0;
     let cluster = &system.locals.engine.cluster;
     // The duration of each armed timer, by node and encoding.
     let mut durations = BTreeMap::new();
@@ -47,6 +48,9 @@ pub(super) fn counterexample(
         let state = system.state(&words);
         system.expand(state, &mut transitions)?;
         let transition = transitions[*index as usize];
+        if transition.input == Input::Loopback && !system.is_free(&transition, &transitions) {
+            random_loopbacks += 1;
+        }
         let locals = &system.locals;
         let node = node_id(transition.node);
         let local = &locals.states[state.locals[transition.node] as usize];
@@ -124,7 +128,7 @@ pub(super) fn counterexample(
         violated: path.violated,
         after: start.event,
         end: clock.after(STEP_INTERVAL.saturating_mul(timed_steps.count() as u64)),
-        length: steps.iter().filter(|step| !step.is_loopback() || !step.choices.is_empty()).count(),
+        length: steps.iter().filter(|step| !step.is_loopback()).count() + random_loopbacks,
         steps,
         ending: path.ending,
     })

@@ -6,7 +6,7 @@ use kernel::random::mix;
 
 use super::counterexample::{Path, counterexample};
 use super::cycles::StateGraph;
-use super::local::{Input, Locals, Status};
+use super::local::{Locals, Status};
 use super::transitions::{State, System, Transition};
 use super::{
     Abort, Bounds, CounterexampleEnd, Exploration, ExplorationEnd, ExplorationProgress, Mode, Part,
@@ -244,7 +244,9 @@ impl<'e, 's> Search<'e, 's> {
                 let numbered = (0..).zip(&transitions);
                 free.clear();
                 free.extend(
-                    numbered.filter(|(_, step)| self.is_free(step)).map(|(index, _)| index),
+                    numbered
+                        .filter(|(_, step)| self.system.is_free(step, &transitions))
+                        .map(|(index, _)| index),
                 );
                 let loopbacks = free.iter().map(|index| (*index, &transitions[*index as usize]));
                 if let Some(path) = self.follow(number, state, loopbacks, &mut added) {
@@ -256,13 +258,6 @@ impl<'e, 's> Search<'e, 's> {
             level.append(&mut added);
         }
         Ok(ControlFlow::Continue(()))
-    }
-
-    /// Returns whether a transition adds no depth. A random choice always does, because a series of
-    /// them would multiply the states of one level.
-    fn is_free(&self, transition: &Transition) -> bool {
-        let witness = &self.system.locals.witnesses[transition.outcome as usize];
-        transition.input == Input::Loopback && witness.choices.is_empty()
     }
 
     /// Reports the progress if that is due at the state with this number.

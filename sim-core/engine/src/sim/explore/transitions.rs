@@ -261,6 +261,16 @@ impl<'e, 's> System<'e, 's> {
         Ok(())
     }
 
+    /// Returns whether one of `all` transitions of a state is a loopback that adds no depth. One with
+    /// a random result does, because a series of those would multiply the states of one level.
+    pub(super) fn is_free(&self, transition: &Transition, all: &[Transition]) -> bool {
+        let is_result = |other: &&Transition| {
+            (other.node, other.input) == (transition.node, Input::Loopback)
+                && !self.locals.outcomes[other.outcome as usize].crashes
+        };
+        transition.input == Input::Loopback && all.iter().filter(is_result).count() <= 1
+    }
+
     /// Adds the deliveries of the messages from nodes to themselves, and returns whether there are
     /// any. If they are immediate, also adds the crashes that lose them.
     fn add_loopbacks(
