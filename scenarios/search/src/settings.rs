@@ -6,8 +6,8 @@ use kernel::time::SimDuration;
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 
+use super::chaos::relaxed::{has_relaxed_runs, is_safety};
 use super::chaos::sampler::round_duration;
-use super::chaos::walk::{has_relaxed_runs, is_safety};
 use super::sampling::{Stream, one_of};
 
 /// Maximum number of operations that are added to a workload.

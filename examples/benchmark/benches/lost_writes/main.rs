@@ -57,7 +57,9 @@ impl Searcher {
         for (kind, cases) in writers {
             let failure = cases.iter().find_map(|case| self.first_failure(case, Some(kind)));
             let (result, is_known) = match (failure, protocols::survival(protocol, kind)) {
-                (Some(failure), Some(Harmless(_))) => (format!("**not harmless**: {failure}"), false),
+                (Some(failure), Some(Harmless(_))) => {
+                    (format!("**not harmless**: {failure}"), false)
+                }
                 (Some(failure), _) => (format!("found in {failure}"), true),
                 (None, Some(Harmless(reason))) => (format!("harmless: {reason}"), true),
                 (None, Some(Missed(reason))) => (format!("missed: {reason}"), true),

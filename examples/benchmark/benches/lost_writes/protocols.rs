@@ -57,7 +57,8 @@ pub enum Survival {
 }
 
 const RESENDS: Survival = Harmless("the producer sends the event again, and the broker drops it");
-const REREADS: Survival = Harmless("a consumer reads the records again, which at-least-once allows");
+const REREADS: Survival =
+    Harmless("a consumer reads the records again, which at-least-once allows");
 
 /// The mutants that survive, each with its protocol and the kind of its lost writes.
 const SURVIVORS: &[(&str, Kind, Survival)] = &[
@@ -70,8 +71,16 @@ const SURVIVORS: &[(&str, Kind, Survival)] = &[
     ("PartitionedLog", "Sent", RESENDS),
     ("InSyncReplicas", "Sent", RESENDS),
     ("QuorumLog", "Sent", RESENDS),
-    ("Topics", "Dequeued", Harmless("the broker notifies again, and the subscriber drops the copy")),
-    ("Topics", "Unsubscribed", Harmless("no property forbids the events of a canceled subscription")),
+    (
+        "Topics",
+        "Dequeued",
+        Harmless("the broker notifies again, and the subscriber drops the copy"),
+    ),
+    (
+        "Topics",
+        "Unsubscribed",
+        Harmless("no property forbids the events of a canceled subscription"),
+    ),
 ];
 
 /// Returns the reason why a mutant survives, if it is known to.

@@ -10,13 +10,14 @@ mod limits;
 mod network;
 pub(crate) mod perturbation;
 mod profile;
+pub(crate) mod relaxed;
 mod rounds;
 pub(crate) mod sampler;
 mod scope;
 mod storm;
 mod timed;
 mod upgrades;
-pub(crate) mod walk;
+mod walk;
 mod window;
 pub(crate) mod workloads;
 

@@ -8,7 +8,7 @@ use registry::LinkGuarantee;
 use run::Run;
 
 use super::fault_budget::FaultBudget;
-use super::walk::allows_walks;
+use super::relaxed::allows_walks;
 use super::workloads::Workloads;
 use crate::policy::Policy;
 

@@ -6,7 +6,7 @@ use rand::RngExt;
 use rand::seq::IndexedRandom;
 use rand_chacha::ChaCha8Rng;
 
-use super::walk::{has_relaxed_runs, is_safety};
+use super::relaxed::{has_relaxed_runs, is_safety};
 
 /// The percentages of the timed runs whose workload has another size, and another mix.
 const RESIZED_PERCENT: u32 = 15;

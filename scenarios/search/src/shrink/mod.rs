@@ -26,7 +26,7 @@ use kernel::property::Moment;
 use kernel::time::SimDuration;
 use run::{FaultClass, Run};
 
-use crate::chaos::walk::is_safety;
+use crate::chaos::relaxed::is_safety;
 use crate::failed_run::{FailedRun, operations};
 use crate::failure::{Failure, FailureKind};
 use crate::fault_class::{fails_for_same_reason, remaining_needs};
