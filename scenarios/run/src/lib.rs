@@ -61,6 +61,7 @@ pub use execute::{
     FaultClass, Interruption, ProtocolPanic, TimeSeries, is_simulating, real_time_runner,
     real_time_trace_limit, record_panic_location, unchecked_runner,
 };
+pub use execute::{Patience, Settled, Settling};
 pub use jepsen::{jepsen_history, record_history};
 pub use judge::{
     AssertionResult, AssertionStatus, Doubt, Objection, Run, RunDivergence, TooManyFaulty, Verdict,
@@ -75,7 +76,7 @@ pub use plan::{job_streams, percentile, with_sampled_nodes};
 pub use playback::{Playback, StatusChange, inspect, playback};
 pub use profile::CheckerProfile;
 pub use registry::engine_builder::{EncodedObservation, Keys, RecordedObservation, SharedHistory};
-pub use settle::{Settlement, planned_stop};
+pub use settle::{observe_settling, planned_stop, settled_end};
 pub use shard::Shard;
 pub use steps::RepeatedStep;
 
@@ -279,6 +280,13 @@ impl Replications {
     #[doc(hidden)]
     pub const fn shorten_waits(&mut self) -> &mut Replications {
         self.variation.has_short_waits = true;
+        self
+    }
+
+    /// Sets what the next runs do once they have settled. Such runs take no snapshots of metrics.
+    #[doc(hidden)]
+    pub const fn set_settling(&mut self, settling: Settling) -> &mut Replications {
+        self.variation.settling = settling;
         self
     }
 

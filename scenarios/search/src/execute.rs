@@ -5,15 +5,23 @@ use std::ops::ControlFlow;
 
 use engine::sim::StopReason;
 use run::pool::run_in_order;
-use run::{Replications, RunOptions};
+use run::{AssertionResult, Replications, RunOptions, Settling};
 
+use super::early_end::EarlyEnd;
 use super::runner::{Checks, Combination, RUNS_PER_COMBINATION, RunKind, Search};
 use super::seeds::SearchSeeds;
 use super::shrink::ProgressCallback;
 use super::trial::Trial;
 
-/// The seed of a run, its kind and its source.
-pub(super) type Task<'s> = (u64, RunKind, Search<'s>);
+/// One run of a search.
+#[derive(Clone, Copy)]
+pub(super) struct Task<'s> {
+    pub(super) seed: u64,
+    pub(super) kind: RunKind,
+    pub(super) source: Search<'s>,
+    /// The rule for ending the run once it has settled, if it may.
+    pub(super) early_end: Option<EarlyEnd>,
+}
 
 impl Search<'_> {
     /// Executes the runs, at most `jobs` in parallel, and passes their results to `on_trial` in the
@@ -31,7 +39,7 @@ impl Search<'_> {
     ) -> u64 {
         let options = RunOptions::default();
         let mut skipped = 0;
-        let task = |index| (runs.seed(index), RunKind::Full, *self);
+        let task = |index| Task { seed: runs.seed(index), kind: RunKind::Full, source: *self, early_end: None };
         run_each(&options, runs.count(), &task, jobs, progress, &mut |trial| {
             skipped += u64::from(trial.is_none());
             trial.map_or(ControlFlow::Continue(()), &mut *on_trial)
@@ -73,7 +81,7 @@ impl Worker {
     /// interrupted before any failure.
     fn run(
         &mut self,
-        (seed, kind, search): Task<'_>,
+        Task { seed, kind, source: search, early_end }: Task<'_>,
         options: &RunOptions,
     ) -> ControlFlow<(), Option<Trial>> {
         let varies_settings = search.chaos.is_some_and(|it| it.varies_settings);
@@ -90,10 +98,17 @@ impl Worker {
         let Some(mut replications) = search.replication(reused, seed, perturbation, checks) else {
             return ControlFlow::Continue(None);
         };
-        if kind == RunKind::ShortWaits {
+        if kind == RunKind::Brief {
             replications.shorten_waits();
         }
-        let run = search.run_within_fault_model(&mut replications, options);
+        let settling = early_end.map(|rule| rule.settling(&search, checks));
+        replications.set_settling(settling.unwrap_or_default());
+        let mut run = search.run_within_fault_model(&mut replications, options);
+        // A failure is repeated and saved as a run that goes to its end.
+        if run.settled.at.is_some() && search.results(&run, checks).any(AssertionResult::is_violation) {
+            replications.set_settling(Settling::Ignored);
+            run = search.run_within_fault_model(&mut replications, options);
+        }
         let trial = Trial::new(&search, replications.scenario(), &run, options, kind, checks);
         self.engines.insert(key, replications);
         if run.stop_reason == StopReason::Interrupted && trial.failures.is_empty() {

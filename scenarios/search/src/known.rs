@@ -10,7 +10,7 @@ use run::report::Note;
 use run::{AssertionResult, AssertionStatus, FaultReport, Run, Verdict};
 use serde::{Deserialize, Serialize};
 
-use crate::chaos::workloads::Workloads;
+use crate::chaos::workloads::is_resized;
 use crate::failed_run::failure_message;
 use crate::runner::Checks;
 use crate::stated_model::exceeds_stated_model;
@@ -243,7 +243,7 @@ fn combine(
 /// Returns whether a search of `current` would give the `saved` run longer deadlines.
 fn is_relaxed(saved: &Scenario, current: &Scenario) -> bool {
     saved.interleaving.is_some() && current.interleaving.is_none()
-        || Workloads::new(current).is_some_and(|changes| changes.has_resized(current, saved))
+        || is_resized(current, saved)
 }
 
 /// Returns the results of a run, without its `sometimes` goals and expected violations.

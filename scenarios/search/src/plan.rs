@@ -3,14 +3,12 @@
 use std::ops::ControlFlow;
 use std::sync::OnceLock;
 
-use format::{
-    Assertion, AssertionClass, ChaosSettings, Delay, FaultFamily, RequestInterval, RequestSchedule,
-    Scenario, TriggerSpec,
-};
+use format::{Assertion, AssertionClass, ChaosSettings, FaultFamily, Scenario};
 use kernel::time::SimDuration;
-use run::{RunOptions, Settlement, evaluate};
+use run::{RunOptions, evaluate};
 use serde::{Deserialize, Serialize};
 
+use super::early_end::EarlyEnd;
 use super::execute::{Task, run_each};
 use super::first_run::FirstRun;
 use super::late_end::end_before_costly_repair;
@@ -27,14 +25,14 @@ pub struct SearchPlan<'p> {
     loader: ScenarioLoader<'p>,
     scenario: &'p Scenario,
     chaos: Option<Chaos>,
-    /// The scenario with the time at which most runs end as its `stop.at`, if they end early.
-    pub(super) settled: Option<Scenario>,
-    /// The kind of those runs.
-    pub(super) early_kind: RunKind,
+    /// The scenario of most runs, if they end before the late end of a fault.
+    pub(super) shortened: Option<Scenario>,
+    /// The rule by which most runs end once they have settled, if they may.
+    early_end: Option<EarlyEnd>,
     /// The fault that some run must have.
     pub(super) stated_fault: Option<StatedFault>,
-    /// The generator for that scenario, whose faults start before its work is done.
-    settled_chaos: Option<Chaos>,
+    /// The generator for the runs that end early, whose faults start before the work is done.
+    early_chaos: Option<Chaos>,
     /// The first execution of run 1, if the nodes are programs and there has been one.
     first_run: OnceLock<FirstRun>,
     /// The assertions that only a run without random faults can check.
@@ -156,10 +154,10 @@ impl<'p> SearchPlan<'p> {
             loader,
             scenario,
             chaos: None,
-            settled: None,
-            early_kind: RunKind::Settled,
+            shortened: None,
+            early_end: None,
             stated_fault: None,
-            settled_chaos: None,
+            early_chaos: None,
             first_run: OnceLock::new(),
             fault_free_assertions: Vec::new(),
             seeds: SearchSeeds::default(),
@@ -183,11 +181,11 @@ impl<'p> SearchPlan<'p> {
         if faults.is_none() && (faults.max_faulty.is_some() || faults.varies_settings) {
             return Err(PlanError::Contradictory);
         }
-        let settlement = early_end(scenario, faults).map(|(kind, settlement)| {
-            self.early_kind = kind;
-            settlement
-        });
-        self.settled = settlement.map(|it| scenario.ending_at(it.end));
+        let shortened_end = shortened_end(scenario, faults);
+        self.shortened = shortened_end.map(|end| scenario.ending_at(end));
+        if shortened_end.is_none() {
+            self.early_end = EarlyEnd::new(scenario, self.seed_of(1));
+        }
         if faults.is_none() {
             return Ok(self);
         }
@@ -212,7 +210,9 @@ impl<'p> SearchPlan<'p> {
             return self.with_faults(&RandomFaults::NONE);
         }
         chaos.varies_settings = faults.varies_settings;
-        self.settled_chaos = settlement.map(|it| chaos.until(scenario, it.end_of_work));
+        let end_of_work = self.early_end.and_then(|rule| rule.end_of_work);
+        let horizon = shortened_end.or(end_of_work).filter(|_| settings.after == SimDuration::ZERO);
+        self.early_chaos = horizon.map(|horizon| chaos.until(scenario, horizon));
         self.chaos = Some(chaos);
         // The user can repeat an assertion of the scenario to have it checked in all runs.
         let is_checked = |assertion: &Assertion| {
@@ -288,12 +288,14 @@ impl<'p> SearchPlan<'p> {
     /// Returns the source of the run with this seed.
     #[must_use]
     pub fn source(&self, seed: u64) -> Search<'_> {
-        match (self.kind(seed), &self.settled) {
-            (RunKind::FaultFree, _) => Search { chaos: None, ..self.runs() },
-            (RunKind::Settled | RunKind::Shortened, Some(scenario)) => {
-                Search { scenario, chaos: self.settled_chaos.as_ref(), ..self.runs() }
-            }
-            _ => self.runs(),
+        match self.kind(seed) {
+            RunKind::FaultFree => Search { chaos: None, ..self.runs() },
+            RunKind::Full => self.runs(),
+            RunKind::Brief | RunKind::Shortened => Search {
+                loader: self.loader,
+                scenario: self.shortened.as_ref().unwrap_or(self.scenario),
+                chaos: self.early_chaos.as_ref().or(self.chaos.as_ref()),
+            },
         }
     }
 
@@ -307,7 +309,9 @@ impl<'p> SearchPlan<'p> {
     /// Returns the run with this number.
     pub(super) fn task(&self, run: u64) -> Task<'_> {
         let seed = self.seed_of(run);
-        (seed, self.kind(seed), self.source(seed))
+        let kind = self.kind(seed);
+        let early_end = if kind == RunKind::Brief { self.early_end } else { None };
+        Task { seed, kind, source: self.source(seed), early_end }
     }
 
     /// Returns the kind of the run with this seed.
@@ -320,12 +324,12 @@ impl<'p> SearchPlan<'p> {
             || !self.fault_free_assertions.is_empty() && position(seed) == 1
         {
             RunKind::FaultFree
-        } else if self.settled.is_some() && position(group) != 5 {
-            self.early_kind
-        } else if position(group) != 5 && self.scenario.awaits_all_work() {
-            RunKind::ShortWaits
-        } else {
+        } else if position(group) == 5 {
             RunKind::Full
+        } else if self.shortened.is_some() {
+            RunKind::Shortened
+        } else {
+            RunKind::Brief
         }
     }
 
@@ -347,44 +351,19 @@ impl<'p> SearchPlan<'p> {
     }
 }
 
-/// Returns the kind and the end of the runs of a search that end early, if its assertions and inputs
-/// allow any.
-fn early_end(scenario: &Scenario, faults: &RandomFaults) -> Option<(RunKind, Settlement)> {
-    let mut checked = scenario.clone();
-    let is_checked = |it: &Assertion| faults.is_none() || is_checked_under_faults(scenario, it);
-    checked.environment.expect.retain(|it| it.is_enabled() && is_checked(it));
+/// Returns the end of the runs that do not follow a fault to its late end, if the assertions allow
+/// such runs and that end is costly.
+fn shortened_end(scenario: &Scenario, faults: &RandomFaults) -> Option<SimDuration> {
+    let mut checked = scenario.expect.iter().filter(|assertion| {
+        assertion.is_enabled() && (faults.is_none() || is_checked_under_faults(scenario, assertion))
+    });
     // With another seed, an early end could violate a bound such as `count(delivered) >= 3`.
-    let has_metric = checked.expect.iter().any(|it| it.kind.class() == AssertionClass::Metric);
+    let has_metric = checked.any(|assertion| assertion.kind.class() == AssertionClass::Metric);
     let has_late_faults = !faults.is_none() && scenario.chaos.after > SimDuration::ZERO;
     if has_metric || has_late_faults || Policy::of(scenario).has_processes {
         return None;
     }
-    if let Some(end) = end_before_costly_repair(scenario) {
-        return Some((RunKind::Shortened, Settlement { end, end_of_work: end }));
-    }
-    let settlement = Settlement::of(&checked)?;
-    (end_of_random_inputs(scenario) <= settlement.end_of_work)
-        .then_some((RunKind::Settled, settlement))
-}
-
-/// Returns the latest time of a request or a fault whose time depends on the seed.
-fn end_of_random_inputs(scenario: &Scenario) -> SimDuration {
-    let requests =
-        scenario.workload.iter().filter_map(|entry| match &entry.schedule {
-            RequestSchedule::Once { .. }
-            | RequestSchedule::Repeated {
-                every:
-                    RequestInterval::Period(_)
-                    | RequestInterval::ClosedLoop { think: Delay::Fixed(_), .. },
-                ..
-            } => None,
-            RequestSchedule::Repeated { until, .. } => Some(until.unwrap_or(SimDuration::MAX)),
-        });
-    let faults = scenario.faults.iter().filter_map(|fault| match fault.trigger {
-        Some(TriggerSpec::Between(_, latest)) => Some(latest),
-        _ => None,
-    });
-    requests.chain(faults).max().unwrap_or_default()
+    end_before_costly_repair(scenario)
 }
 
 /// Returns the seed of a run in the search with `search_seed`.

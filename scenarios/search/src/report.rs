@@ -24,7 +24,7 @@ pub struct SearchReport {
     pub runs: u64,
     /// Number of runs without random faults.
     pub fault_free_runs: u64,
-    /// Number of runs that ended once the scenario had settled, or before the late end of a fault.
+    /// Number of runs that ended once they had settled, or before the late end of a fault.
     pub settled_runs: u64,
     /// Number of runs with longer deadlines or none, such as random walks.
     pub relaxed_runs: u64,

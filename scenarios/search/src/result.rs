@@ -10,7 +10,6 @@ use serde::{Deserialize, Serialize};
 
 use super::plan::{UntriedFamily, seed_of};
 use super::report::FEW_RUNS;
-use super::runner::RunKind;
 use super::{
     Failure, FailureGroup, FailureKind, Goal, KnownFailure, KnownStatus, SearchPlan, SearchReport,
     StatedFault,
@@ -237,8 +236,8 @@ impl SearchResult {
             },
             untried_families: plan.untried_families(),
             fault_free_assertions: fault_free.map(|it| it.text.clone()).collect(),
-            settled_at: plan.settled.as_ref().map(|it| it.stop.at),
-            ends_before_repair: plan.settled.is_some() && plan.early_kind == RunKind::Shortened,
+            settled_at: plan.shortened.as_ref().map(|scenario| scenario.stop.at),
+            ends_before_repair: plan.shortened.is_some(),
             stated_fault: plan.stated_fault.clone(),
             is_shard: plan.seeds.shard.count > 1,
             keeps_going: plan.keeps_going,

@@ -31,7 +31,7 @@ pub struct Trial {
     pub duration: SimDuration,
     /// Whether the run had longer deadlines or none. It can fail, but is never inconclusive.
     pub is_relaxed: bool,
-    /// Whether the run ended once its scenario had settled, or before the late end of a fault.
+    /// Whether the run ended once it had settled, or before the late end of a fault.
     pub is_settled: bool,
     /// Whether the search added faults to the run.
     pub has_random_faults: bool,
@@ -101,7 +101,7 @@ impl Trial {
         kind: RunKind,
         checks: Checks,
     ) -> Trial {
-        let ends_early = matches!(kind, RunKind::Settled | RunKind::Shortened);
+        let ends_early = kind == RunKind::Shortened || run.settled.at.is_some();
         let mut notes = run.notes(scenario);
         if ends_early {
             // The search has chosen that end, and the other runs go beyond it.
@@ -110,11 +110,8 @@ impl Trial {
         if let Some(chaos) = search.chaos {
             notes.retain(|it| !chaos.makes_routine(it));
         }
-        // A run has one result for each enabled assertion, in order.
         let enabled = search.scenario.expect.iter().filter(|it| it.is_enabled());
-        let checked =
-            enabled.clone().zip(&run.assertions).filter(|(it, _)| search.evaluates(it, checks));
-        let results = Vec::from_iter(checked.map(|(_, result)| result));
+        let results = Vec::from_iter(search.results(run, checks));
         let goals = results.iter().filter(|it| is_goal(it) && it.is_as_expected());
         let violations = run.assertions.iter().filter_map(AssertionResult::violating_event);
         let is_decided = |(assertion, result): (&Assertion, &AssertionResult)| {

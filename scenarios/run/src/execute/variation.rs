@@ -9,6 +9,7 @@ use kernel::random::Probability;
 use kernel::time::{SimDuration, SimTime};
 use registry::engine_builder::{Experiment, NodeScope};
 
+use super::settling::Settling;
 use super::weakening::Weakening;
 use crate::plan::{LatencyMode, channels, decisive_checkers};
 
@@ -31,6 +32,8 @@ pub struct Variation {
     pub window_boundaries: Vec<SimTime>,
     /// Whether the waits for operations and timers after the default end get few events.
     pub has_short_waits: bool,
+    /// What the execution does once it has settled.
+    pub settling: Settling,
 }
 
 /// The faults that an execution injects.

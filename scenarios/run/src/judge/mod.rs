@@ -18,7 +18,7 @@ use kernel::id::{NodeId, VersionId};
 use kernel::property::Moment;
 use kernel::time::{SimDuration, SimTime};
 
-use super::execute::{Execution, Extent, ProtocolPanic, TimeSeries, Variation};
+use super::execute::{Execution, Extent, ProtocolPanic, Settled, TimeSeries, Variation};
 use super::plan::FaultReport;
 use crate::explanation::Explanation;
 use crate::metrics::Metrics;
@@ -65,6 +65,9 @@ pub struct Run {
     pub continuation: Option<Extent>,
     /// Whether the limit of the continuation came before a timer that it waited for.
     pub(crate) has_unfired_timer: bool,
+    /// The time at which the run had settled, if it looked for that.
+    #[doc(hidden)]
+    pub settled: Settled,
     /// Whether the run ended idle while links were retransmitting to unreachable peers, or has
     /// suspended such retransmissions.
     pub has_stalled_links: bool,
@@ -214,6 +217,7 @@ pub(super) fn judge(scenario: &Scenario, execution: Execution) -> Run {
         continuation,
         has_unfired_timer,
         has_due_input,
+        settled,
         mut panicked,
         repeated_step,
     } = execution;
@@ -255,6 +259,7 @@ pub(super) fn judge(scenario: &Scenario, execution: Execution) -> Run {
         is_idle: outcome.end.idle_since.is_some(),
         continuation,
         has_unfired_timer,
+        settled,
         repeated_step,
         has_stalled_links: outcome.has_stalled_links,
         faults: fault_notes::fault_reports(scenario, &outcome),

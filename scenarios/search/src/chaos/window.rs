@@ -4,17 +4,17 @@
 use std::ops::Range;
 
 use format::{
-    Delay, DelayedMessage, FaultDefinition, FaultDuration, FaultKind, NodeSet, RequestInterval,
+    Delay, DelayedMessage, FaultDefinition, FaultDuration, FaultKind, NodeSet,
     RequestSchedule, Scenario, Skew, TriggerEvent, TriggerSpec, WorkloadEntry,
 };
 use kernel::time::SimDuration;
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
-use run::percentile;
 
 use super::network::Degradation;
 use super::perturbation::Perturbation;
 use super::sampler::{FaultSampler, round_duration};
+use super::workloads::last_counted_request;
 
 /// The time that the last request of an entry without `until` is assumed to take.
 const REQUEST_DURATION: SimDuration = SimDuration::from_secs(1);
@@ -29,21 +29,13 @@ pub(super) fn fault_window(scenario: &Scenario) -> Range<SimDuration> {
 }
 
 fn estimate_period(entry: &WorkloadEntry) -> Range<SimDuration> {
-    let (every, from, until, count) = match &entry.schedule {
-        RequestSchedule::Once { at } => return *at..at.saturating_add(REQUEST_DURATION),
-        RequestSchedule::Repeated { every, from, until, count, .. } => (every, *from, until, count),
+    let (from, until) = match entry.schedule {
+        RequestSchedule::Once { at } => (at, None),
+        RequestSchedule::Repeated { from, until, .. } => (from, until),
     };
-    let interval = match every {
-        RequestInterval::Period(interval) | RequestInterval::Poisson(interval) => *interval,
-        RequestInterval::Random(delay) | RequestInterval::ClosedLoop { think: delay, .. } => {
-            delay.sampler().map_or(SimDuration::ZERO, |it| percentile(&it, 50))
-        }
-    };
-    let by_count = count.map(|count| {
-        let last = from.saturating_add(interval.saturating_mul(count.saturating_sub(1)));
-        last.saturating_add(REQUEST_DURATION)
-    });
-    from..until.iter().copied().chain(by_count).min().unwrap_or(SimDuration::MAX)
+    let last_request = last_counted_request(&entry.schedule);
+    let by_count = last_request.map(|at| at.saturating_add(REQUEST_DURATION));
+    from..until.into_iter().chain(by_count).min().unwrap_or(SimDuration::MAX)
 }
 
 /// The period of the faults, which ends at the horizon.

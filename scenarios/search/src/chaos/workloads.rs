@@ -1,10 +1,11 @@
 //! Generates runs whose workload has another size, or another mix of operations.
 
-use format::{RequestSchedule, Scenario, WorkloadEntry};
+use format::{RequestInterval, RequestSchedule, Scenario, WorkloadEntry};
 use kernel::time::SimDuration;
 use rand::RngExt;
 use rand::seq::IndexedRandom;
 use rand_chacha::ChaCha8Rng;
+use run::percentile;
 
 use super::relaxed::{has_relaxed_runs, is_safety};
 
@@ -23,6 +24,8 @@ const SIZES: [WorkloadSize; 4] =
 pub(crate) struct Workloads {
     /// The sizes that change some entry.
     sizes: Vec<WorkloadSize>,
+    /// Those of them with which the entries end in another order.
+    reordering: Vec<WorkloadSize>,
     /// The positions of the entries that a run can omit.
     optional: Vec<usize>,
     entries: usize,
@@ -33,9 +36,11 @@ pub(crate) struct Workloads {
 pub(crate) struct WorkloadChange {
     /// The size of each repeated entry.
     pub(crate) size: Option<WorkloadSize>,
-    /// The positions of the omitted entries. Progress may need them, so such a run checks only
-    /// safety.
+    /// The positions of the omitted entries.
     pub(crate) omitted: Vec<usize>,
+    /// Whether the run checks only safety. Progress may need every entry, or one that follows the
+    /// others, such as a final flush.
+    pub(crate) excuses_progress: bool,
 }
 
 /// A change to the number of requests per node of a workload entry. It keeps their rate.
@@ -49,10 +54,10 @@ impl Workloads {
     /// Returns the changes that the scenario's assertions allow, if there are any.
     pub(crate) fn new(scenario: &Scenario) -> Option<Workloads> {
         let workload = &scenario.workload;
-        let changes = |size: &WorkloadSize| {
-            workload.iter().any(|entry| size.apply(&entry.schedule, scenario) != entry.schedule)
-        };
-        let sizes = Vec::from_iter(SIZES.into_iter().filter(changes));
+        let stated = schedules(scenario);
+        let sizes = Vec::from_iter(SIZES.into_iter().filter(|size| size.resize(scenario) != stated));
+        let mut reordering = sizes.clone();
+        reordering.retain(|size| !keeps_order(&stated, &size.resize(scenario)));
         let has_safety = scenario.expect.iter().any(|assertion| is_safety(scenario, assertion));
         let is_optional = |position: &usize| {
             let is_repeated =
@@ -61,23 +66,7 @@ impl Workloads {
         };
         let optional = Vec::from_iter((0..workload.len()).filter(is_optional));
         let is_possible = has_relaxed_runs(scenario) && !(sizes.is_empty() && optional.is_empty());
-        is_possible.then_some(Workloads { sizes, optional, entries: workload.len() })
-    }
-
-    /// Returns whether the workload of a saved `run` has one of the other sizes of that of `base`.
-    pub(crate) fn has_resized(&self, base: &Scenario, run: &Scenario) -> bool {
-        let schedules = |scenario: &Scenario| {
-            Vec::from_iter(scenario.workload.iter().map(|entry| entry.schedule.clone()))
-        };
-        let stated = schedules(base);
-        let (stated_counts, stated_ends) = counts_and_ends(&stated);
-        let (counts, ends) = counts_and_ends(&schedules(run));
-        let has_counts_of = |size: &WorkloadSize| {
-            let resized = Vec::from_iter(stated.iter().map(|schedule| size.apply(schedule, base)));
-            counts_and_ends(&resized).0 == counts
-        };
-        let is_longer = ends.iter().zip(&stated_ends).any(|(end, stated)| end > stated);
-        (counts != stated_counts || is_longer) && self.sizes.iter().any(has_counts_of)
+        is_possible.then_some(Workloads { sizes, reordering, optional, entries: workload.len() })
     }
 
     /// Generates the change of a run, unless it keeps the workload.
@@ -85,7 +74,8 @@ impl Workloads {
         let choice = rng.random_range(0..100);
         if choice < RESIZED_PERCENT {
             let size = *self.sizes.choose(rng)?;
-            return Some(WorkloadChange { size: Some(size), omitted: Vec::new() });
+            let excuses_progress = self.reordering.contains(&size);
+            return Some(WorkloadChange { size: Some(size), omitted: Vec::new(), excuses_progress });
         }
         if choice >= RESIZED_PERCENT + MIXED_PERCENT || self.optional.is_empty() {
             return None;
@@ -97,8 +87,28 @@ impl Workloads {
             omitted.retain(|_| rng.random_ratio(1, 2));
         }
         let is_larger = self.sizes.contains(&LARGER) && rng.random_ratio(1, 2);
-        Some(WorkloadChange { size: is_larger.then_some(LARGER), omitted })
+        Some(WorkloadChange { size: is_larger.then_some(LARGER), omitted, excuses_progress: true })
     }
+}
+
+/// Returns whether the workload of a saved `run` has another size than that of `base`, as one of a
+/// search can.
+pub(crate) fn is_resized(base: &Scenario, run: &Scenario) -> bool {
+    let (stated_counts, stated_ends) = counts_and_ends(&schedules(base));
+    let (counts, ends) = counts_and_ends(&schedules(run));
+    let has_counts_of = |size: &WorkloadSize| {
+        let mut pairs = counts.iter().zip(&stated_counts);
+        pairs.all(|(count, stated)| count == stated || *count == size.count(*stated))
+    };
+    let is_longer = ends.iter().zip(&stated_ends).any(|(end, stated)| end > stated);
+    has_relaxed_runs(base)
+        && counts.len() == stated_counts.len()
+        && (counts != stated_counts || is_longer)
+        && SIZES.iter().any(has_counts_of)
+}
+
+fn schedules(scenario: &Scenario) -> Vec<RequestSchedule> {
+    Vec::from_iter(scenario.workload.iter().map(|entry| entry.schedule.clone()))
 }
 
 /// Returns the `count` and the `until` of each repeated entry.
@@ -108,6 +118,45 @@ fn counts_and_ends(schedules: &[RequestSchedule]) -> (Vec<Option<u64>>, Vec<Opti
         RequestSchedule::Once { .. } => None,
     });
     limits.unzip()
+}
+
+/// Returns the time of the last request that the `count` of an entry allows, if responses take no
+/// time and each interval is a typical one.
+pub(super) fn last_counted_request(schedule: &RequestSchedule) -> Option<SimDuration> {
+    let (every, from, count) = match schedule {
+        RequestSchedule::Once { at } => return Some(*at),
+        RequestSchedule::Repeated { every, from, count, .. } => (every, from, (*count)?),
+    };
+    let interval = match every {
+        RequestInterval::Period(interval) | RequestInterval::Poisson(interval) => *interval,
+        RequestInterval::Random(delay) | RequestInterval::ClosedLoop { think: delay, .. } => {
+            delay.sampler().map_or(SimDuration::ZERO, |sampler| percentile(&sampler, 50))
+        }
+    };
+    Some(from.saturating_add(interval.saturating_mul(count.saturating_sub(1))))
+}
+
+/// Returns the estimated end of an entry.
+fn end(schedule: &RequestSchedule) -> SimDuration {
+    let until = match schedule {
+        RequestSchedule::Once { .. } => None,
+        RequestSchedule::Repeated { until, .. } => *until,
+    };
+    until.into_iter().chain(last_counted_request(schedule)).min().unwrap_or(SimDuration::MAX)
+}
+
+const fn start(schedule: &RequestSchedule) -> SimDuration {
+    match schedule {
+        RequestSchedule::Once { at } | RequestSchedule::Repeated { from: at, .. } => *at,
+    }
+}
+
+/// Returns whether each entry still ends before those that it has ended before. Entries that have
+/// ended together must still do so.
+fn keeps_order(stated: &[RequestSchedule], resized: &[RequestSchedule]) -> bool {
+    let mut ends = Vec::from_iter(stated.iter().map(end).zip(resized.iter().map(end)));
+    ends.sort();
+    ends.array_windows().all(|[first, second]| first.0.cmp(&second.0) == first.1.cmp(&second.1))
 }
 
 impl WorkloadChange {
@@ -126,48 +175,47 @@ impl WorkloadChange {
         if *workload != base.workload {
             workload.clone_from(&base.workload);
         }
+        if let Some(size) = self.size {
+            for (entry, schedule) in workload.iter_mut().zip(size.resize(base)) {
+                entry.schedule = schedule;
+            }
+        }
         for position in self.omitted.iter().rev() {
             workload.remove(*position);
-        }
-        if let Some(size) = self.size {
-            for entry in workload {
-                entry.schedule = size.apply(&entry.schedule, base);
-            }
         }
     }
 }
 
 impl WorkloadSize {
-    fn apply(self, schedule: &RequestSchedule, base: &Scenario) -> RequestSchedule {
-        let mut resized = schedule.clone();
-        let RequestSchedule::Repeated { from, until, count, .. } = &mut resized else {
-            return resized;
-        };
-        match self {
-            WorkloadSize::AtMost(limit) => *count = Some(count.unwrap_or(limit).min(limit)),
-            WorkloadSize::Times(factor) => {
-                *count = count.map(|count| count.saturating_mul(factor));
+    /// Returns the schedules of the entries of `base` at this size.
+    fn resize(self, base: &Scenario) -> Vec<RequestSchedule> {
+        let mut resized = schedules(base);
+        let mut starts = Vec::from_iter(resized.iter().map(start));
+        starts.sort();
+        let latest_end = if base.has_default_end() { SimDuration::MAX } else { base.stop.at };
+        for schedule in &mut resized {
+            let stated_end = end(schedule);
+            let RequestSchedule::Repeated { from, until, count, .. } = schedule else { continue };
+            if let WorkloadSize::Times(factor) = self {
+                // A later phase, such as a final flush, can rely on the pause before it.
+                let later_starts = starts.len() - starts.partition_point(|at| *at < stated_end);
+                if later_starts > usize::from(*from >= stated_end) {
+                    continue;
+                }
                 *until = until.map(|until| {
                     let length = until.saturating_sub(*from).saturating_mul(factor);
-                    from.saturating_add(length).min(latest_end(base, until)).max(until)
+                    from.saturating_add(length).min(latest_end).max(until)
                 });
             }
+            *count = self.count(*count);
         }
         resized
     }
-}
 
-/// Returns the time to which an entry that ends at `until` can be extended.
-fn latest_end(base: &Scenario, until: SimDuration) -> SimDuration {
-    let starts_later = |entry: &WorkloadEntry| match entry.schedule {
-        RequestSchedule::Once { at } | RequestSchedule::Repeated { from: at, .. } => at >= until,
-    };
-    if base.workload.iter().any(starts_later) {
-        // A later phase, such as a final flush, can rely on the pause before it.
-        until
-    } else if base.has_default_end() {
-        SimDuration::MAX
-    } else {
-        base.stop.at
+    fn count(self, stated: Option<u64>) -> Option<u64> {
+        match self {
+            WorkloadSize::AtMost(limit) => Some(stated.unwrap_or(limit).min(limit)),
+            WorkloadSize::Times(factor) => stated.map(|count| count.saturating_mul(factor)),
+        }
     }
 }

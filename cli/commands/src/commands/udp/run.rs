@@ -26,7 +26,7 @@ use registry::Registry;
 use run::planned_stop;
 use run::report::{Document, Note, Parts, RunReport};
 use run::storage::run_directory::RunDirectory;
-use run::{Run, Settlement, Verdict};
+use run::{Run, Verdict, settled_end};
 use udp::event_loop::LoopError;
 
 use super::report::{FinishedRun, saved_run_footer};
@@ -106,8 +106,7 @@ pub fn run(
         }
         planned.scenario.skip_for_real_time();
         let full_time = planned_stop(&planned.scenario);
-        let settlement = Settlement::of(&planned.scenario);
-        planned.scenario.environment.stop.at = settlement.map_or(full_time, |early| early.end);
+        planned.scenario.environment.stop.at = settled_end(&planned.scenario).unwrap_or(full_time);
         let simulated = simulate(&planned.scenario);
         let duration = SimDuration::from_nanos(simulated.metrics.virtual_time_ns);
         if args.longest.is_none_or(|longest| duration <= longest) {

@@ -29,6 +29,10 @@ pub trait Checkers {
     /// Returns whether a checker has an obligation that is overdue at `end`.
     fn has_missed_deadline(&mut self, checker: usize, end: &RunEnd) -> bool;
 
+    /// Returns whether a property with a time limit has an open obligation at `end`, or must still
+    /// stay true.
+    fn has_pending_deadline(&self, end: &RunEnd) -> bool;
+
     /// Returns the metrics and the verdicts on liveness at the stop time. The other verdicts are
     /// pending until [`Checkers::conclude_safety`], because the run may continue.
     fn verdicts_at_stop(&mut self, end: &RunEnd) -> Vec<PropertyVerdict>;
@@ -333,6 +337,16 @@ impl<P: Port> Checkers for TypedCheckers<P> {
         // Only a ledger guarantees that no later event can undo the violation.
         property.judge().is_some()
             && matches!(property.fork().finish(end), CheckResult::Violated(_))
+    }
+
+    fn has_pending_deadline(&self, end: &RunEnd) -> bool {
+        self.entries.iter().any(|entry| match &entry.check {
+            Check::Property { property, .. } if entry.has_limit && entry.violation.is_none() => {
+                let verdict = PropertyVerdict::from_property(&mut *property.fork(), end);
+                matches!(verdict.result, CheckResult::Pending(_))
+            }
+            _ => false,
+        })
     }
 
     fn verdicts_at_stop(&mut self, end: &RunEnd) -> Vec<PropertyVerdict> {

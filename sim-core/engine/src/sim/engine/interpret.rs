@@ -260,6 +260,7 @@ impl AnyEngine<'_> {
         } else {
             self.scheduler.now().after(duration)
         };
+        self.longest_timer = self.longest_timer.max(duration);
         let armed = ArmedTimer { hash, cause: event, depth: cause.depth };
         let cluster = &self.cluster;
         let nodes = self.processes.len();

@@ -33,7 +33,10 @@ impl AnyEngine<'_> {
             || self.faults.has_endless_series()
     }
 
-    fn has_one_shot_timer(&self) -> bool {
+    /// Returns whether the protocol has armed a timer that does not repeat.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn has_one_shot_timer(&self) -> bool {
         self.has_timer(EventId::MAX, |timer| !timer.is_repeated)
     }
 
