@@ -6,7 +6,9 @@ use engine::trace::TraceEventKind;
 use format::{Assertion, AssertionClass, AssertionKind, Scenario, StopWhen};
 use kernel::time::{SimDuration, SimTime};
 
-use crate::{AssertionResult, CheckSelection, Replications, Run, RunOptions, Settled, Settling, evaluate};
+use crate::{
+    AssertionResult, CheckSelection, Replications, Run, RunOptions, Settled, Settling, evaluate,
+};
 
 /// The ends of runs are multiples of this duration, because saved scenarios state them.
 const RESOLUTION: SimDuration = SimDuration::from_millis(100);
@@ -35,7 +37,9 @@ pub fn settled_end(scenario: &Scenario) -> Option<SimDuration> {
     let enabled = scenario.expect.iter().filter(|assertion| assertion.is_enabled());
     let deadline = enabled.filter_map(Assertion::deadline).max().unwrap_or_default();
     let end = round_up(at?.max(last_progress.after(deadline)).since(SimTime::ZERO));
-    if observed.stop_reason != StopReason::Time || end.as_nanos() >= observed.metrics.virtual_time_ns {
+    if observed.stop_reason != StopReason::Time
+        || end.as_nanos() >= observed.metrics.virtual_time_ns
+    {
         return None;
     }
     let full = evaluate(scenario, RunOptions::default());
@@ -98,4 +102,3 @@ fn has_same_results(full: &Run, short: &Run) -> bool {
     };
     full.verdict == short.verdict && full.assertions.iter().zip(&short.assertions).all(is_same)
 }
-

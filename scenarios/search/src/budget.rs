@@ -6,6 +6,10 @@
 
 use format::Scenario;
 use kernel::time::SimDuration;
+use run::Run;
+
+use crate::Trial;
+use crate::chaos::walk::OPENING_RUNS;
 
 const MICROSECOND: u64 = 1_000;
 const MILLISECOND: u64 = 1_000 * MICROSECOND;
@@ -16,6 +20,9 @@ pub const PROGRAM_RUNS_MIN: u64 = 50;
 
 /// Maximum number of runs of a default search.
 const RUNS_MAX: u64 = 200_000;
+
+/// The factor of the cost of a failed run, which is repeated to find the faults that it needs.
+const FAILURE_FACTOR: u64 = 3;
 
 /// The budget of one kind of nodes and the costs of its work, in nanoseconds of a typical core.
 #[derive(Clone, Copy, Default)]
@@ -44,7 +51,7 @@ impl Costs {
         event: 550,
         system_call: 0,
         second: 0,
-        samples: 40,
+        samples: 64,
         runs_min: 10,
     };
     pub(super) const HOSTED: Costs =
@@ -54,7 +61,7 @@ impl Costs {
         trial: 0,
         node: 200 * MICROSECOND,
         event: 15 * MICROSECOND,
-        samples: 16,
+        samples: 32,
         ..Costs::NATIVE
     };
     pub(super) const PROGRAM: Costs = Costs {
@@ -74,9 +81,19 @@ impl Costs {
     /// Returns the number of runs that use up the budget, with two significant digits, if `runs`
     /// runs have cost `work`.
     pub(super) fn affordable_runs(self, runs: u64, work: u64) -> u64 {
-        let count = (self.budget * runs / work.max(1)).clamp(self.runs_min, RUNS_MAX);
+        self.rounded(self.budget * runs / work.max(1))
+    }
+
+    fn rounded(self, runs: u64) -> u64 {
+        let count = runs.clamp(self.runs_min, RUNS_MAX);
         let unit = 10_u64.pow(count.ilog10() - 1);
         count / unit * unit
+    }
+
+    /// Returns the estimated cost of a run with its continuation, apart from real time.
+    pub(super) fn of_whole(self, scenario: &Scenario, run: &Run) -> u64 {
+        let events = run.continuation.map_or(run.metrics.events, |end| end.events);
+        self.of_run(scenario, events, SimDuration::ZERO)
     }
 
     /// Returns the estimated cost of one simulation.
@@ -87,5 +104,77 @@ impl Costs {
             (self.second / 1_000).saturating_mul(duration.as_nanos() / MILLISECOND),
         ];
         parts.into_iter().fold(0, u64::saturating_add)
+    }
+}
+
+/// The number of some runs, and their estimated cost.
+#[derive(Clone, Copy, Default)]
+struct Tally {
+    runs: u64,
+    work: u64,
+}
+
+impl Tally {
+    const fn add(&mut self, cost: u64) {
+        self.runs += 1;
+        self.work = self.work.saturating_add(cost);
+    }
+
+    fn mean(self) -> u64 {
+        (self.work / self.runs.max(1)).max(1)
+    }
+}
+
+/// The cost of the first runs of a search.
+pub(super) struct Estimate<'s> {
+    scenario: &'s Scenario,
+    costs: Costs,
+    all: Tally,
+    /// The runs other than short walks, which become rare after the start of the search.
+    long: Tally,
+    failed_runs: u64,
+    has_runaway: bool,
+}
+
+impl<'s> Estimate<'s> {
+    pub(super) fn new(scenario: &'s Scenario, costs: Costs) -> Estimate<'s> {
+        let none = Tally::default();
+        Estimate { scenario, costs, all: none, long: none, failed_runs: 0, has_runaway: false }
+    }
+
+    pub(super) fn add(&mut self, trial: &Trial) {
+        let simulation = self.costs.of_run(self.scenario, trial.events, trial.duration);
+        let mut cost = simulation.saturating_add(self.costs.trial);
+        if !trial.failures.is_empty() {
+            self.failed_runs += 1;
+            self.has_runaway |= trial.is_cut_short;
+            cost = cost.saturating_mul(FAILURE_FACTOR);
+        }
+        self.all.add(cost);
+        if !trial.is_short {
+            self.long.add(cost);
+        }
+    }
+
+    pub(super) const fn has_failure(&self) -> bool {
+        self.failed_runs > 0
+    }
+
+    /// Returns whether further runs would use too much of the budget on one core. Eight runs have one
+    /// of each kind.
+    pub(super) const fn is_complete(&self) -> bool {
+        self.all.work > self.costs.budget / if self.all.runs < 8 { 4 } else { 20 }
+    }
+
+    /// Returns the number of runs that use up the budget.
+    pub(super) fn affordable_runs(&self) -> u64 {
+        let Estimate { costs, all, long, .. } = *self;
+        // Further runs would mostly repeat the same expensive failure.
+        if self.has_runaway && 2 * self.failed_runs > all.runs {
+            return costs.runs_min.max(all.runs);
+        }
+        let opening = (costs.budget / all.mean()).min(OPENING_RUNS);
+        let later = (costs.budget - opening * all.mean()) / long.mean().max(all.mean());
+        costs.rounded(opening + later).max(all.runs)
     }
 }

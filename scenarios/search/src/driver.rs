@@ -84,7 +84,6 @@ pub fn search(plan: &SearchPlan<'_>, observer: &dyn Observer) -> SearchResult {
         control: &Control { observer, is_interrupted: AtomicBool::new(false) },
         result: SearchResult::new(plan),
         position: 0,
-        first_trial: None,
         shrunk: BTreeMap::new(),
     };
     driver.drive();
@@ -121,8 +120,6 @@ struct Driver<'d> {
     result: SearchResult,
     /// The number of seeds that have been tried.
     position: u64,
-    /// The result of the first seed, if the check for nondeterminism has provided it.
-    first_trial: Option<Trial>,
     /// For a run and one of its failures, the minimized scenario, or `None` if the run could not be
     /// repeated.
     shrunk: BTreeMap<(u64, Failure), Option<MinimizedScenario>>,
@@ -204,7 +201,7 @@ impl Driver<'_> {
             return Some(Trial { failures: vec![Failure::nondeterminism()], ..trial });
         }
         self.control.observer.progress(Progress::Repeated);
-        self.first_trial = Some(trial);
+        plan.keep_sample(1, Some(trial));
         None
     }
 
@@ -228,7 +225,7 @@ impl Driver<'_> {
 
     /// Adds runs until the seeds end, the observer stops them, or the search has its first failure.
     fn run_seeds(&mut self) {
-        let Driver { plan, control, result, position, first_trial, .. } = self;
+        let Driver { plan, control, result, position, .. } = self;
         let report = &mut result.report;
         let runs = plan.runs();
         let had_failure = report.failed_runs > 0;
@@ -237,9 +234,8 @@ impl Driver<'_> {
             let has_result = has_result.load(Ordering::Relaxed);
             control.poll(if has_result { Activity::Searching } else { Activity::Starting })
         };
-        let start = *position + u64::from(first_trial.is_some());
+        let mut start = *position;
         let total = plan.seeds.count();
-        let task = |index| plan.task(plan.seeds.seed(start + index));
         // Programs that run in real time must not compete for the CPUs.
         let jobs = if runs.scenario.protocol.nodes.is_reproducible() { plan.jobs } else { 1 };
         let mut add = |trial: Option<Trial>| {
@@ -262,9 +258,16 @@ impl Driver<'_> {
             }
             poll()
         };
-        if first_trial.take().is_none_or(|it| add(Some(it)).is_continue()) {
-            run_each(&plan.options, total - start, &task, jobs, &poll, &mut add);
+        while start < total
+            && let Some(trial) = plan.take_sample(plan.seeds.seed(start))
+        {
+            if add(trial).is_break() {
+                return;
+            }
+            start += 1;
         }
+        let task = |index| plan.task(plan.seeds.seed(start + index));
+        run_each(&plan.options, total - start, &task, jobs, &poll, &mut add);
     }
 
     /// Minimizes each failure that has no minimized scenario yet. A failure that turns out to need
@@ -343,6 +346,7 @@ impl Driver<'_> {
             let options = ShrinkOptions {
                 known: &simpler,
                 runs_max,
+                jobs: plan.jobs,
                 duration: Some(source.scenario.stop.at),
                 ..plan.runs().shrink_options()
             };

@@ -39,7 +39,12 @@ impl Search<'_> {
     ) -> u64 {
         let options = RunOptions::default();
         let mut skipped = 0;
-        let task = |index| Task { seed: runs.seed(index), kind: RunKind::Full, source: *self, early_end: None };
+        let task = |index| Task {
+            seed: runs.seed(index),
+            kind: RunKind::Full,
+            source: *self,
+            early_end: None,
+        };
         run_each(&options, runs.count(), &task, jobs, progress, &mut |trial| {
             skipped += u64::from(trial.is_none());
             trial.map_or(ControlFlow::Continue(()), &mut *on_trial)
@@ -105,7 +110,9 @@ impl Worker {
         replications.set_settling(settling.unwrap_or_default());
         let mut run = search.run_within_fault_model(&mut replications, options);
         // A failure is repeated and saved as a run that goes to its end.
-        if run.settled.at.is_some() && search.results(&run, checks).any(AssertionResult::is_violation) {
+        if run.settled.at.is_some()
+            && search.results(&run, checks).any(AssertionResult::is_violation)
+        {
             replications.set_settling(Settling::Ignored);
             run = search.run_within_fault_model(&mut replications, options);
         }

@@ -242,8 +242,7 @@ fn combine(
 
 /// Returns whether a search of `current` would give the `saved` run longer deadlines.
 fn is_relaxed(saved: &Scenario, current: &Scenario) -> bool {
-    saved.interleaving.is_some() && current.interleaving.is_none()
-        || is_resized(current, saved)
+    saved.interleaving.is_some() && current.interleaving.is_none() || is_resized(current, saved)
 }
 
 /// Returns the results of a run, without its `sometimes` goals and expected violations.

@@ -1,13 +1,15 @@
 //! The description of a search, which each front end builds from its own options.
 
+use std::collections::BTreeMap;
 use std::ops::ControlFlow;
-use std::sync::OnceLock;
+use std::sync::{Mutex, OnceLock, PoisonError};
 
 use format::{Assertion, AssertionClass, ChaosSettings, FaultFamily, Scenario};
 use kernel::time::SimDuration;
 use run::{RunOptions, evaluate};
 use serde::{Deserialize, Serialize};
 
+use super::budget::Estimate;
 use super::early_end::EarlyEnd;
 use super::execute::{Task, run_each};
 use super::first_run::FirstRun;
@@ -15,10 +17,7 @@ use super::late_end::end_before_costly_repair;
 use super::policy::Policy;
 use super::runner::{RUNS_PER_COMBINATION, RunKind, is_checked_under_faults};
 use super::seeds::RUNS_PER_SEARCH_SEED;
-use super::{Chaos, ScenarioLoader, Search, SearchSeeds, ShrinkOptions, StatedFault};
-
-/// The factor of the cost of a failed run, which is repeated to find the faults that it needs.
-const FAILURE_FACTOR: u64 = 3;
+use super::{Chaos, ScenarioLoader, Search, SearchSeeds, ShrinkOptions, StatedFault, Trial};
 
 /// The runs of a search of one scenario, and the rules for its verdict.
 pub struct SearchPlan<'p> {
@@ -35,6 +34,8 @@ pub struct SearchPlan<'p> {
     early_chaos: Option<Chaos>,
     /// The first execution of run 1, if the nodes are programs and there has been one.
     first_run: OnceLock<FirstRun>,
+    /// The results of the runs that have been executed in advance, by their numbers.
+    samples: Mutex<BTreeMap<u64, Option<Trial>>>,
     /// The assertions that only a run without random faults can check.
     pub(super) fault_free_assertions: Vec<&'p Assertion>,
     /// The numbers of the runs. Default: 1 to 1,000. [`SearchPlan::default_seeds`] fits them to the
@@ -159,6 +160,7 @@ impl<'p> SearchPlan<'p> {
             stated_fault: None,
             early_chaos: None,
             first_run: OnceLock::new(),
+            samples: Mutex::default(),
             fault_free_assertions: Vec::new(),
             seeds: SearchSeeds::default(),
             seed: None,
@@ -225,7 +227,8 @@ impl<'p> SearchPlan<'p> {
     }
 
     /// Returns the seeds whose runs take about ten seconds of one core with a Rust protocol, 20
-    /// with a Python class, and one or two minutes with programs. It executes the first few.
+    /// with a Python class, and one or two minutes with programs. It executes the first few, whose
+    /// results the search uses, so set the other fields first.
     #[must_use]
     pub fn default_seeds(&self) -> SearchSeeds {
         let scenario = self.runs().scenario;
@@ -233,37 +236,34 @@ impl<'p> SearchPlan<'p> {
         if let Some(first) = self.first_run() {
             return SearchSeeds::unsharded(1, costs.affordable_runs(1, first.cost));
         }
-        let mut work = 0_u64;
-        let mut runs = 0;
-        let mut failed_runs = 0;
-        let mut has_runaway = false;
-        let options = RunOptions::default();
+        let mut estimate = Estimate::new(scenario, costs);
+        let mut number = 0;
         let task = |index| self.task(index + 1);
+        let options = RunOptions::default();
         run_each(&options, costs.samples, &task, 1, &|| ControlFlow::Continue(()), &mut |trial| {
-            let Some(trial) = trial else { return ControlFlow::Continue(()) };
-            runs += 1;
-            if !trial.failures.is_empty() {
-                failed_runs += 1;
-                has_runaway |= trial.is_cut_short;
+            trial.iter().for_each(|trial| estimate.add(trial));
+            number += 1;
+            if !self.options.check_determinism && self.options.profile.is_none() {
+                self.keep_sample(number, trial);
             }
-            let cost =
-                costs.of_run(scenario, trial.events, trial.duration).saturating_add(costs.trial);
-            let factor = if trial.failures.is_empty() { 1 } else { FAILURE_FACTOR };
-            work = work.saturating_add(cost.saturating_mul(factor));
-            // The estimate must not use much of the budget, but eight runs have one of each kind.
-            let limit = if runs < 8 { costs.budget / 4 } else { costs.budget / 20 };
-            // The search will end at this failure, whatever its budget is.
-            if work > limit || failed_runs > 0 && !self.keeps_going {
+            // The search will end at a failure, whatever its budget is.
+            if estimate.is_complete() || estimate.has_failure() && !self.keeps_going {
                 ControlFlow::Break(())
             } else {
                 ControlFlow::Continue(())
             }
         });
-        // Further runs would mostly repeat the same expensive failure.
-        if has_runaway && 2 * failed_runs > runs {
-            return SearchSeeds::unsharded(1, costs.runs_min.max(runs));
-        }
-        SearchSeeds::unsharded(1, costs.affordable_runs(runs, work).max(runs))
+        SearchSeeds::unsharded(1, estimate.affordable_runs())
+    }
+
+    /// Keeps the result of a run for the search, or the fact that it is skipped.
+    pub(super) fn keep_sample(&self, run: u64, trial: Option<Trial>) {
+        self.samples.lock().unwrap_or_else(PoisonError::into_inner).insert(run, trial);
+    }
+
+    /// Removes the result of a run that has been executed in advance.
+    pub(super) fn take_sample(&self, run: u64) -> Option<Option<Trial>> {
+        self.samples.lock().unwrap_or_else(PoisonError::into_inner).remove(&run)
     }
 
     /// Returns the scenario of run 1, if the nodes are programs.

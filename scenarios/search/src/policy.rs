@@ -19,6 +19,8 @@ pub(super) struct Policy {
     pub(super) limits_steps: bool,
     /// The number of runs with faults from which a search learns message kinds, marks and disk use.
     pub(super) profiled_runs: u64,
+    /// The number of engines that the shrinker keeps while it uses another one.
+    pub(super) spare_engines: usize,
     /// The costs from which the default number of runs follows.
     pub(super) costs: Costs,
     /// The default budget of an exploration, if handlers are too slow to use up the memory.
@@ -40,7 +42,7 @@ impl Policy {
             ..Policy::default()
         };
         match scenario.protocol.nodes {
-            NodeKind::Native => native,
+            NodeKind::Native => Policy { spare_engines: 12, ..native },
             NodeKind::Interpreted => Policy {
                 costs: Costs::INTERPRETED,
                 explored_states: Some(2_000_000),

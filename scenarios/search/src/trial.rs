@@ -31,6 +31,8 @@ pub struct Trial {
     pub duration: SimDuration,
     /// Whether the run had longer deadlines or none. It can fail, but is never inconclusive.
     pub is_relaxed: bool,
+    /// Whether the run was a short walk.
+    pub is_short: bool,
     /// Whether the run ended once it had settled, or before the late end of a fault.
     pub is_settled: bool,
     /// Whether the search added faults to the run.
@@ -128,6 +130,11 @@ impl Trial {
             is_cut_short: run.stop_reason.is_cut_short(),
             duration: SimDuration::from_nanos(run.metrics.virtual_time_ns),
             is_relaxed: checks != Checks::All || kind == RunKind::Shortened,
+            is_short: scenario
+                .interleaving
+                .iter()
+                .flat_map(|steps| steps.walk)
+                .any(|walk| walk.is_even),
             is_settled: ends_early,
             has_stated_fault: has_stated_fault(scenario, run),
             failures: Failure::from_results(run, results.iter().copied()),

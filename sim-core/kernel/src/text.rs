@@ -47,7 +47,12 @@ pub struct Text(Arc<str>);
 
 impl fmt::Debug for Text {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        fmt::Debug::fmt(&self.0, f)
+        if self.0.ends_with('\0') {
+            // The padding can be megabytes long.
+            fmt::Display::fmt(self, f)
+        } else {
+            fmt::Debug::fmt(&self.0, f)
+        }
     }
 }
 

@@ -26,6 +26,7 @@ const PLAIN_WALK: RandomWalk = RandomWalk {
     restarts: true,
     bridge: None,
     keeps_deadlines: false,
+    is_even: false,
     duplicates: false,
     drops_stale_messages: false,
     keeps_workload: false,

@@ -69,14 +69,28 @@ impl<M> Segment<M> {
         Some(cached.get_or_init(|| summary(message)))
     }
 
+    /// Returns the next segment of a message that this process has split.
+    pub(super) fn successor(&self) -> Option<Segment<M>> {
+        let Segment { seq, base, index, count, ref msg } = *self;
+        let index = index + 1;
+        (index < count).then(|| Segment {
+            seq,
+            base,
+            index,
+            count,
+            msg: SegmentData::new(&msg.source, index, count),
+        })
+    }
+
     /// Applies a function to the whole message, if the segment has it.
     pub(super) fn map<N>(self, convert: impl FnOnce(M) -> N) -> Segment<N>
     where
         M: Clone,
     {
         let Segment { seq, base, index, count, msg: SegmentData { source, range, size } } = self;
-        let Source { bytes, kind, message, summary } = Rc::unwrap_or_clone(source);
-        let source = Rc::new(Source { bytes, kind, message: message.map(convert), summary });
+        let Source { bytes, nominal_size, kind, message, summary } = Rc::unwrap_or_clone(source);
+        let message = message.map(convert);
+        let source = Rc::new(Source { bytes, nominal_size, kind, message, summary });
         Segment { seq, base, index, count, msg: SegmentData { source, range, size } }
     }
 }
@@ -94,6 +108,7 @@ pub(super) struct SegmentData<M> {
 #[derive(Clone)]
 struct Source<M> {
     bytes: Rc<[u8]>,
+    nominal_size: usize,
     kind: &'static str,
     message: Option<M>,
     /// Formatting a large message for each of its segments would take quadratic time.
@@ -107,6 +122,18 @@ impl<M> fmt::Debug for Source<M> {
 }
 
 impl<M> SegmentData<M> {
+    /// Returns one of `count` even parts. Their nominal sizes add up to that of the message, although
+    /// the wire encoding is usually shorter.
+    #[expect(clippy::cast_possible_truncation, reason = "a message has at most 32 MiB")]
+    fn new(source: &Rc<Source<M>>, index: u32, count: u32) -> SegmentData<M> {
+        let share = |total: usize| {
+            let boundary = |index| (total as u64 * u64::from(index) / u64::from(count)) as usize;
+            boundary(index)..boundary(index + 1)
+        };
+        let size = share(source.nominal_size).len() as u32;
+        SegmentData { source: Rc::clone(source), range: share(source.bytes.len()), size }
+    }
+
     fn bytes(&self) -> &[u8] {
         &self.source.bytes[self.range.clone()]
     }
@@ -165,7 +192,13 @@ impl<'de, M> Deserialize<'de> for SegmentData<M> {
         Ok(SegmentData {
             range: 0..bytes.len(),
             size: u32::try_from(bytes.len()).unwrap_or(u32::MAX),
-            source: Rc::new(Source { bytes, kind: "", message: None, summary: OnceCell::new() }),
+            source: Rc::new(Source {
+                nominal_size: bytes.len(),
+                bytes,
+                kind: "",
+                message: None,
+                summary: OnceCell::new(),
+            }),
         })
     }
 }
@@ -173,7 +206,6 @@ impl<'de, M> Deserialize<'de> for SegmentData<M> {
 /// A message that is ready to be split. The receivers of a group send share it.
 pub(super) struct EncodedMessage<M> {
     source: Rc<Source<M>>,
-    nominal_size: usize,
 }
 
 impl<M: Payload> EncodedMessage<M> {
@@ -185,11 +217,11 @@ impl<M: Payload> EncodedMessage<M> {
         (nominal_size.max(bytes.len()) <= MESSAGE_BYTES_MAX).then(|| EncodedMessage {
             source: Rc::new(Source {
                 bytes,
+                nominal_size,
                 kind: digest.kind,
                 message: Some(message.clone()),
                 summary: OnceCell::new(),
             }),
-            nominal_size,
         })
     }
 
@@ -197,28 +229,13 @@ impl<M: Payload> EncodedMessage<M> {
         self.source.message.as_ref() == Some(message)
     }
 
-    /// Splits the message evenly into segments that fit in `packet_bytes`. Their nominal sizes add
-    /// up to that of the message, although the wire encoding is usually shorter.
+    /// Returns the first of the segments that fit in `packet_bytes`.
     #[expect(clippy::cast_possible_truncation, reason = "a message has at most 32 MiB")]
-    pub(super) fn segments(
-        &self,
-        seq: u64,
-        base: u64,
-        packet_bytes: u32,
-    ) -> impl ExactSizeIterator<Item = Segment<M>> {
+    pub(super) fn first_segment(&self, seq: u64, base: u64, packet_bytes: u32) -> Segment<M> {
         let capacity = packet_bytes.saturating_sub(SEGMENT_HEADER_BYTES).max(SEGMENT_BYTES_MIN);
-        let length = self.source.bytes.len();
-        let count = self.nominal_size.max(length).div_ceil(capacity as usize) as u32;
-        let share = move |total: usize, index: u32| {
-            let boundary = |index| (total as u64 * u64::from(index) / u64::from(count)) as usize;
-            boundary(index)..boundary(index + 1)
-        };
-        (0..count).map(move |index| {
-            let source = Rc::clone(&self.source);
-            let size = share(self.nominal_size, index).len() as u32;
-            let msg = SegmentData { source, range: share(length, index), size };
-            Segment { seq, base, index, count, msg }
-        })
+        let size = self.source.nominal_size.max(self.source.bytes.len());
+        let count = size.div_ceil(capacity as usize) as u32;
+        Segment { seq, base, index: 0, count, msg: SegmentData::new(&self.source, 0, count) }
     }
 }
 
@@ -226,7 +243,7 @@ impl<M: Payload> EncodedMessage<M> {
 ///
 /// Discarding them is safe: if all segments of a message are acknowledged but none completed it, the
 /// sender starts again.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+#[derive(Clone, Default, PartialEq, Eq, Hash)]
 pub(super) struct Reassembly {
     incarnation: u32,
     /// The segments by the sequence number of their message, their count and their index. A
@@ -234,6 +251,16 @@ pub(super) struct Reassembly {
     messages: BTreeMap<(u64, u32), BTreeMap<u32, Vec<u8>>>,
     /// The memory that the segments take.
     bytes: usize,
+}
+
+impl fmt::Debug for Reassembly {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let mut map = f.debug_map();
+        for ((seq, count), parts) in &self.messages {
+            map.entry(seq, &format_args!("{} of {count} segments", parts.len()));
+        }
+        map.finish()
+    }
 }
 
 impl Reassembly {
@@ -295,7 +322,9 @@ mod tests {
             // The wire encoding of small integers is shorter, and that of large ones is longer.
             for message in [vec![7_u64; length], vec![u64::MAX; length]] {
                 let encoded = EncodedMessage::new(&Numbers(message.clone())).unwrap();
-                let mut segments = Vec::from_iter(encoded.segments(5, 0, *packet_bytes));
+                let first = encoded.first_segment(5, 0, *packet_bytes);
+                let mut segments =
+                    Vec::from_iter(core::iter::successors(Some(first), Segment::successor));
                 let sizes = segments.iter().map(|it| digest(&it.msg).size);
                 assert_eq!(sizes.sum::<u32>(), digest(&message).size);
                 assert!(segments.iter().all(|it| digest(it).kind == "Numbers"));
@@ -314,7 +343,7 @@ mod tests {
     #[test]
     fn a_sender_that_completes_nothing_uses_bounded_memory() {
         let encoded = EncodedMessage::new(&Numbers(vec![u64::MAX; 20_000])).unwrap();
-        let first = encoded.segments(0, 0, 60_000).next().unwrap();
+        let first = encoded.first_segment(0, 0, 60_000);
         let mut reassembly = Reassembly::default();
         for index in 0..2_000 {
             reassembly.insert(0, 0, &Segment { index, count: u32::MAX, ..first.clone() });

@@ -11,7 +11,7 @@ use kernel::property::{
     Sample, Violation, Windowing,
 };
 
-use super::message_table::{MessageRecord, MessageTable};
+use super::message_table::{Message, MessageRecord, MessageTable};
 use crate::port::{Deliver, MulticastPort};
 
 const COMPLETION_LATENCY: &str = "completion_latency";
@@ -109,7 +109,7 @@ impl<P: Payload, G: Guarantee> Property<MulticastPort<P, G>> for Completion<P> {
     fn finish(&mut self, end: &RunEnd) -> CheckResult {
         let mut multicasts = self.windows.clone();
         let mut open = Vec::new();
-        for ((origin, payload), record) in &self.table.records {
+        for (Message { origin, payload, .. }, record) in &self.table.records {
             for (index, start) in (0..).map_while(|index| Some((index, record.multicast(index)?))) {
                 match self.progress(&(*origin, payload.clone(), index), record, start) {
                     Progress::Complete(last) => {

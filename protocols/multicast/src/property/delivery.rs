@@ -13,7 +13,7 @@ use kernel::property::{
 use kernel::summary::{node_list, pluralize, summary};
 
 use super::common::Port;
-use super::message_table::{Delivery, MessageTable};
+use super::message_table::{Delivery, Message, MessageTable};
 use crate::port::{Deliver, Multicast};
 
 /// A message: its sender, its payload, and its position among identical multicasts, from 1.
@@ -39,7 +39,7 @@ impl<P: Payload> Validity<P> {
     }
 
     fn on_multicast(&mut self, origin: NodeId, payload: &P, ledger: &mut Ledger<MessageKey<P>>) {
-        let record = &self.table.records[&(origin, payload.clone())];
+        let record = &self.table.records[&Message::new(origin, payload)];
         let number = record.multicast_count;
         let receivers = (0..self.table.nodes).map(NodeId);
         let receivers = receivers.filter(|node| !record.has_delivered(*node, number - 1));
@@ -53,7 +53,7 @@ impl<P: Payload> Validity<P> {
     fn on_crash(&mut self, node: NodeId) {
         let lost = self.volatile.extract_if(.., |(origin, ..)| *origin == node);
         for (origin, payload, number) in lost {
-            self.table.records.entry((origin, payload)).or_default().waive(number - 1);
+            self.table.records.entry(Message::new(origin, &payload)).or_default().waive(number - 1);
         }
     }
 }
@@ -142,7 +142,7 @@ impl<P: Payload> Liveness<Port<P>> for Agreement<P> {
         let source = if self.uniform { Source::Honest(node) } else { Source::Correct(node) };
         let MessageTable { nodes, failures, records } = &self.table;
         if !ledger.add_source(&key, source) && (self.uniform || failures.is_correct(node)) {
-            let record = &records[&(*origin, payload.clone())];
+            let record = &records[&Message::new(*origin, payload)];
             let multicast = record.multicast(times - 1).unwrap_or(now);
             let members = failures.correct_members_since(*nodes, multicast);
             let receivers = members.filter(|member| {
@@ -205,7 +205,7 @@ fn summarize<P: Payload>(table: &MessageTable<P>, completed: u64, reason: &str) 
         .iter()
         .next()
         .filter(|(_, record)| table.records.len() == 1 && record.multicast_count <= 1);
-    let Some(((_, payload), record)) = only_message else {
+    let Some((Message { payload, .. }, record)) = only_message else {
         let messages = pluralize(completed, "message");
         return CheckResult::Held(format!("{messages}, {}", pluralize(correct, "correct node")));
     };

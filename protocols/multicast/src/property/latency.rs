@@ -8,7 +8,7 @@ use kernel::port::{Guarantee, Payload};
 use kernel::property::{CheckResult, Metric, Moment, Observation, Property, RunEnd, Violation};
 use kernel::property::{Column, Operations, Sample};
 
-use super::message_table::{MessageRecord, MessageTable};
+use super::message_table::{Message, MessageRecord, MessageTable};
 use crate::port::{Deliver, MulticastPort};
 
 /// An observer that measures the time from each multicast to its delivery at each other process.
@@ -136,7 +136,7 @@ impl<P: Payload, G: Guarantee> Property<MulticastPort<P, G>> for DeliveryLatency
         // and of messages that were never multicast have a `multicast_count` of 0, so they are
         // discarded immediately.
         if delivered >= u64::from(count) * u64::from(self.table.nodes) {
-            self.table.records.remove(&(*origin, payload.clone()));
+            self.table.records.remove(&Message::new(*origin, payload));
         }
         Ok(())
     }
@@ -144,7 +144,7 @@ impl<P: Payload, G: Guarantee> Property<MulticastPort<P, G>> for DeliveryLatency
     fn finish(&mut self, end: &RunEnd) -> CheckResult {
         let mut latencies = self.latencies.clone();
         let mut open = Vec::new();
-        for ((origin, _), record) in &self.table.records {
+        for (Message { origin, .. }, record) in &self.table.records {
             for (node, start, abandoned) in self.missing_deliveries(*origin, record) {
                 let can_count = self.faulty_since(node, start).is_none()
                     && !self.table.failures.is_byzantine(*origin);

@@ -7,6 +7,7 @@
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 
+use kernel::canonical::digest;
 use kernel::id::NodeId;
 use kernel::port::{Guarantee, Payload};
 use kernel::property::{FailurePattern, Ignored, Moment, Observation};
@@ -19,8 +20,22 @@ use crate::port::{Deliver, Multicast, MulticastPort};
 pub(super) struct MessageTable<P> {
     pub(super) nodes: u32,
     pub(super) failures: FailurePattern,
-    /// The records, by sender and payload.
-    pub(super) records: BTreeMap<(NodeId, P), MessageRecord>,
+    pub(super) records: BTreeMap<Message<P>, MessageRecord>,
+}
+
+/// The sender and the payload of a message. The hash of the payload comes first in their order, so
+/// that a lookup compares only one payload.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub(super) struct Message<P> {
+    hash: u64,
+    pub(super) origin: NodeId,
+    pub(super) payload: P,
+}
+
+impl<P: Payload> Message<P> {
+    pub(super) fn new(origin: NodeId, payload: &P) -> Message<P> {
+        Message { hash: digest(payload).hash, origin, payload: payload.clone() }
+    }
 }
 
 /// The multicasts and deliveries of one message, or of several identical messages.
@@ -77,7 +92,7 @@ impl<P: Payload> MessageTable<P> {
         self.failures.observe(moment, observation);
         match *observation {
             Observation::Requested(node, Multicast(payload)) => {
-                let record = self.records.entry((node, payload.clone())).or_default();
+                let record = self.records.entry(Message::new(node, payload)).or_default();
                 record.multicast_count += 1;
                 record.earlier_multicasts.extend(record.last_multicast.replace(Ignored(moment)));
                 None
@@ -85,7 +100,7 @@ impl<P: Payload> MessageTable<P> {
             Observation::Indicated(node, Deliver { origin, payload })
                 if !self.failures.is_byzantine(node) =>
             {
-                let record = self.records.entry((*origin, payload.clone())).or_default();
+                let record = self.records.entry(Message::new(*origin, payload)).or_default();
                 let recovery = self.failures.recovery_at(node, moment);
                 if recovery.is_some_and(|recovery| record.is_repeated(node, recovery)) {
                     return None;

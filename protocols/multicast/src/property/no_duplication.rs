@@ -11,7 +11,7 @@ use kernel::property::{
 use kernel::summary::summary;
 
 use super::common::Port;
-use super::message_table::{Delivery, MessageRecord, MessageTable};
+use super::message_table::{Delivery, Message, MessageRecord, MessageTable};
 use crate::port::Deliver;
 
 /// Checks that no process delivers a message more often than it was multicast. A message that was
@@ -49,7 +49,7 @@ impl<P: Payload> NoDuplication<P> {
     /// requested to multicast.
     fn find_duplicate(&self, sender: NodeId, node: NodeId) -> Option<(&P, &MessageRecord)> {
         let all = self.table.records.iter();
-        let mut own = all.filter_map(|((origin, payload), record)| {
+        let mut own = all.filter_map(|(Message { origin, payload, .. }, record)| {
             (*origin == sender).then_some((payload, record))
         });
         let multicasts: u32 = own.clone().map(|(_, record)| record.multicast_count).sum();

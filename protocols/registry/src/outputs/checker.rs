@@ -1,6 +1,7 @@
 //! Decides the result of an `outputs` assertion.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
 use std::sync::Arc;
 
 use kernel::id::NodeId;
@@ -13,6 +14,7 @@ use kernel::summary::{node_list, pluralize};
 use kernel::text::Text;
 use kernel::time::format_instant;
 
+use super::converter::Converter;
 use super::matcher::{Matcher, Output};
 use super::node_outputs::NodeOutputs;
 use super::{OutputExpectation, Subject};
@@ -33,17 +35,23 @@ pub(crate) struct OutputChecker {
 struct Outputs {
     expected: Ignored<Arc<OutputExpectation>>,
     nodes: u32,
+    converter: Ignored<Converter>,
     matcher: Matcher,
     outputs: BTreeMap<NodeId, NodeOutputs>,
     /// The match with which each node reached the expected number, until it exceeds that number.
-    satisfied: BTreeMap<NodeId, Ignored<(Moment, String)>>,
+    satisfied: BTreeMap<NodeId, Ignored<(Moment, Rc<str>)>>,
     /// The distinct matches of each node, which it may replay. Kept only if their number matters.
-    matches: BTreeSet<(NodeId, String)>,
+    matches: BTreeSet<(NodeId, Rc<str>)>,
 }
 
 impl OutputChecker {
-    pub(crate) fn new<P: PortSpec>(expected: Arc<OutputExpectation>, nodes: u32) -> OutputChecker {
+    pub(crate) fn new<P: PortSpec>(
+        expected: Arc<OutputExpectation>,
+        nodes: u32,
+        converter: Converter,
+    ) -> OutputChecker {
         let rule = Outputs {
+            converter: Ignored(converter),
             matcher: Matcher::new(&expected.pattern),
             expected: Ignored(expected),
             nodes,
@@ -156,7 +164,8 @@ impl<P: PortSpec> Liveness<P> for Outputs {
         let Observation::Indicated(node, indication) = *observation else {
             return Ok(());
         };
-        let output = self.matcher.compare::<P>(&self.expected.pattern, indication);
+        let converted = self.converter.convert::<P>(indication);
+        let output = self.matcher.compare::<P>(&self.expected.pattern, &converted);
         self.record(ledger, node, output)
     }
 

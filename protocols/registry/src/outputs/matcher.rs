@@ -1,16 +1,18 @@
 //! Compares the indications of a run with one pattern.
 
-use kernel::canonical::digest;
+use std::rc::Rc;
+
 use kernel::message_kinds::message_kinds;
 use kernel::port_spec::PortSpec;
 
+use super::converter::Converted;
 use super::pattern::{Comparison, Pattern, Precision, is_variant};
-use crate::value::{Record, Value, Variants};
+use crate::value::{Value, Variants};
 
 /// An indication that has been compared with a pattern.
 pub(super) struct Output {
     /// The indication, printed as a pattern.
-    pub(super) text: String,
+    pub(super) text: Rc<str>,
     pub(super) is_match: bool,
 }
 
@@ -52,39 +54,36 @@ impl Matcher {
     }
 
     /// Compares an indication with the pattern.
-    pub(super) fn compare<P: PortSpec>(
-        &mut self,
-        pattern: &Pattern,
-        indication: &P::Indication,
-    ) -> Output {
-        self.variants.add::<P::Indication>(&Value::new(indication));
-        let fields = Value::new(&P::output_fields(indication));
-        self.compare_tree(pattern, digest(indication).kind, fields, P::RESULT_KINDS)
+    pub(super) fn compare<P: PortSpec>(&mut self, pattern: &Pattern, output: &Converted) -> Output {
+        self.variants.add::<P::Indication>(&output.whole);
+        self.compare_tree(pattern, output, P::RESULT_KINDS)
     }
 
     fn compare_tree(
         &mut self,
         pattern: &Pattern,
-        kind: &'static str,
-        fields: Value,
+        output: &Converted,
         result_kinds: &[&str],
     ) -> Output {
-        let value = with_kind(kind, fields);
-        let is_kind = |name: &str| name == kind || has_variant(&value, name);
+        let Converted { kind, value, text, .. } = output;
+        let is_kind = |name: &str| name == *kind || has_variant(value, name);
         // An echo of a request contains its payload, although no node has delivered it.
         let is_echo = !result_kinds.is_empty()
             && !result_kinds.iter().copied().chain(pattern.kind()).any(is_kind);
         let variants = &self.variants;
         let occurs = |precision: Precision<'_>| {
-            Comparison { precision, variants, is_echo }.occurs(pattern, &value)
+            Comparison { precision, variants, is_echo }.occurs(pattern, value)
         };
         self.has_output = true;
-        self.has_comparable_output |= occurs(Precision::Shape { absent: None });
+        self.has_comparable_output =
+            self.has_comparable_output || occurs(Precision::Shape { absent: None });
         for named in &mut self.kinds {
-            named.has_occurred |= named.name == kind || has_name(&value, &named.name);
-            named.has_alternative |= occurs(Precision::Shape { absent: Some(&named.name) });
+            named.has_occurred =
+                named.has_occurred || named.name == *kind || has_name(value, &named.name);
+            named.has_alternative =
+                named.has_alternative || occurs(Precision::Shape { absent: Some(&named.name) });
         }
-        Output { text: value.to_string(), is_match: occurs(Precision::Value) }
+        Output { text: Rc::clone(text), is_match: occurs(Precision::Value) }
     }
 
     /// Returns whether the absence of a match says something about the run, and not only about the
@@ -102,21 +101,6 @@ impl Matcher {
     /// none, every output is.
     pub(super) fn has_output_of_kind(&self, pattern: &Pattern) -> bool {
         if pattern.kind().is_some() { self.kinds[0].has_occurred } else { self.has_output }
-    }
-}
-
-/// Returns the fields of an indication as a variant, so that a pattern can name its kind.
-fn with_kind(kind: &'static str, fields: Value) -> Value {
-    match fields.without_routing() {
-        value if kind.is_empty() => value,
-        Value::Record(record) => {
-            Value::Record(Record { variant: record.variant.or(Some(kind)), ..record })
-        }
-        value => Value::Record(Record {
-            type_name: kind,
-            variant: Some(kind),
-            contents: Some(Box::new(value)),
-        }),
     }
 }
 

@@ -1,6 +1,7 @@
 //! The `outputs` assertion, which matches the indications of any port by their fields.
 
 mod checker;
+mod converter;
 mod matcher;
 mod node_outputs;
 mod pattern;
@@ -10,6 +11,7 @@ use kernel::property::RunEnd;
 use kernel::time::{SimDuration, SimTime};
 
 pub(crate) use checker::OutputChecker;
+pub(crate) use converter::Converter;
 pub use pattern::Pattern;
 
 /// The operands of an `outputs` assertion.

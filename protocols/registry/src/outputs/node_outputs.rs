@@ -1,6 +1,7 @@
 //! The summary of one node's outputs that reports show.
 
 use std::fmt;
+use std::rc::Rc;
 
 use kernel::summary::pluralize;
 
@@ -15,7 +16,7 @@ pub(super) struct NodeOutputs {
     pub(super) total: u64,
     pub(super) matches: u64,
     /// The last few, as patterns.
-    latest: Vec<String>,
+    latest: Vec<Rc<str>>,
 }
 
 impl NodeOutputs {
@@ -25,12 +26,12 @@ impl NodeOutputs {
         if self.latest.len() == LISTED_MAX {
             self.latest.remove(0);
         }
-        self.latest.push(output.text.clone());
+        self.latest.push(Rc::clone(&output.text));
     }
 
     /// Returns the last output, as a pattern.
     pub(super) fn last(&self) -> Option<&str> {
-        self.latest.last().map(String::as_str)
+        self.latest.last().map(|text| &**text)
     }
 }
 

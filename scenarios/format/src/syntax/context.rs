@@ -135,8 +135,11 @@ impl<'s> Context<'s> {
 
     /// Returns whether a value is all that follows the `=` of an override.
     pub(crate) fn is_whole_argument(&self, raw: RawRon<'_>) -> bool {
+        if raw.span.source == self.file {
+            return false;
+        }
         let assigned = self.sources.text(raw.span.source).split_once('=');
-        raw.span.source != self.file && assigned.is_some_and(|(_, value)| value.trim() == raw.text)
+        assigned.is_some_and(|(_, value)| value.trim() == raw.text)
     }
 
     /// Returns the origin of the scenario file.

@@ -68,7 +68,8 @@ impl Settled {
                 }
             }
             let silence = now.since(settled.last_progress.min(now));
-            let next_poll = if earliest > now { earliest } else { now.after(silence / POLL_DIVISOR) };
+            let next_poll =
+                if earliest > now { earliest } else { now.after(silence / POLL_DIVISOR) };
             now = next_poll.max(runner.next_at().unwrap_or(Breakpoint::NONE.at));
         }
         settled.update(runner.last_progress());

@@ -17,7 +17,7 @@ mod scope;
 mod storm;
 mod timed;
 mod upgrades;
-mod walk;
+pub(crate) mod walk;
 mod window;
 pub(crate) mod workloads;
 

@@ -42,6 +42,11 @@ impl Perturbation {
         self.walk.is_some() || self.workload.is_some()
     }
 
+    /// Returns whether the run is a short walk, which ends with its last step.
+    pub(crate) fn is_short_walk(&self) -> bool {
+        self.walk.is_some_and(|walk| walk.is_even)
+    }
+
     fn apply_to_workload(&self, base: &Scenario, workload: &mut Vec<WorkloadEntry>) {
         self.workload.apply(base, workload);
         for &node in &self.repeats_requests_to {
@@ -67,7 +72,8 @@ impl Perturbation {
         scenario.links = self.links_guarantee.map_or(base.links, LinkSpec::Assumed);
         scenario.environment.interleaving.clone_from(&base.interleaving);
         if let walk @ Some(_) = self.walk {
-            let ends_run = !base.expect.iter().any(|it| it.is_enabled() && it.deadline().is_some());
+            let ends_run = self.is_short_walk()
+                || !base.expect.iter().any(|it| it.is_enabled() && it.deadline().is_some());
             scenario.environment.interleaving =
                 Some(Interleaving { walk, ends_run, ..Interleaving::default() });
             scenario.environment.stop.at = base.stop.at;

@@ -4,8 +4,8 @@
 use std::ops::Range;
 
 use format::{
-    Delay, DelayedMessage, FaultDefinition, FaultDuration, FaultKind, NodeSet,
-    RequestSchedule, Scenario, Skew, TriggerEvent, TriggerSpec, WorkloadEntry,
+    Delay, DelayedMessage, FaultDefinition, FaultDuration, FaultKind, NodeSet, RequestSchedule,
+    Scenario, Skew, TriggerEvent, TriggerSpec, WorkloadEntry,
 };
 use kernel::time::SimDuration;
 use rand::RngExt;

@@ -55,7 +55,8 @@ impl Workloads {
     pub(crate) fn new(scenario: &Scenario) -> Option<Workloads> {
         let workload = &scenario.workload;
         let stated = schedules(scenario);
-        let sizes = Vec::from_iter(SIZES.into_iter().filter(|size| size.resize(scenario) != stated));
+        let sizes =
+            Vec::from_iter(SIZES.into_iter().filter(|size| size.resize(scenario) != stated));
         let mut reordering = sizes.clone();
         reordering.retain(|size| !keeps_order(&stated, &size.resize(scenario)));
         let has_safety = scenario.expect.iter().any(|assertion| is_safety(scenario, assertion));
@@ -75,7 +76,11 @@ impl Workloads {
         if choice < RESIZED_PERCENT {
             let size = *self.sizes.choose(rng)?;
             let excuses_progress = self.reordering.contains(&size);
-            return Some(WorkloadChange { size: Some(size), omitted: Vec::new(), excuses_progress });
+            return Some(WorkloadChange {
+                size: Some(size),
+                omitted: Vec::new(),
+                excuses_progress,
+            });
         }
         if choice >= RESIZED_PERCENT + MIXED_PERCENT || self.optional.is_empty() {
             return None;

@@ -11,6 +11,7 @@ mod minimized;
 mod pin;
 mod requests;
 mod reseed;
+mod screen;
 mod steps;
 mod undisturbed;
 mod walks;
@@ -34,6 +35,7 @@ use crate::policy::Policy;
 use crate::steps::{run_without_explanations, with_taken_steps};
 use constraints::Constraints;
 use losses::Losses;
+use screen::Screen;
 use undisturbed::UndisturbedRun;
 
 pub use minimized::{MinimizedScenario, ShrinkObstacle};
@@ -46,6 +48,9 @@ const NODES_MAX: usize = 9;
 const SMALL_RUN_FAULTS: usize = 2;
 const SMALL_RUN_EVENTS: u64 = 500;
 
+/// The limit on the work of a minimization, as a multiple of the budget of a default search.
+const BUDGET_FACTOR: u64 = 6;
+
 /// A callback that is invoked before each run and can stop the work by returning `Break`.
 pub type ProgressCallback<'p> = dyn Fn() -> ControlFlow<()> + Sync + 'p;
 
@@ -54,7 +59,10 @@ pub type ProgressCallback<'p> = dyn Fn() -> ControlFlow<()> + Sync + 'p;
 pub struct ShrinkOptions<'k> {
     /// Maximum number of runs, apart from those that look for a shorter random walk. Default: 10,000.
     pub runs_max: u64,
+    /// Maximum number of parallel runs. It changes no result. Default: 1.
+    pub jobs: usize,
     /// Whether to stop after a quarter of the work of a default search, because a test waits.
+    /// Otherwise, the limit is six times that work.
     pub is_brief: bool,
     /// The failures that are already minimized. The minimization stops if its failure turns out to
     /// be one of them.
@@ -74,6 +82,7 @@ impl Default for ShrinkOptions<'_> {
     fn default() -> Self {
         ShrinkOptions {
             runs_max: 10_000,
+            jobs: 1,
             is_brief: false,
             known: &[],
             keeps_timing: false,
@@ -105,7 +114,7 @@ pub(crate) fn shrink_run(
     progress: &ProgressCallback<'_>,
 ) -> MinimizedScenario {
     let FailedRun { scenario, failure, run: first, .. } = failed;
-    let ShrinkOptions { runs_max, is_brief, known, keeps_timing, .. } = options;
+    let ShrinkOptions { runs_max, jobs, is_brief, known, keeps_timing, .. } = options;
     // A corrected protocol must also get as far as the violation.
     let duration = if failed.is_extended { Some(scenario.stop.at) } else { options.duration };
     let original = failed.regression_test();
@@ -114,6 +123,7 @@ pub(crate) fn shrink_run(
     let is_untimed = matches!(failure.kind, FailureKind::Panic(_))
         || original.expect.iter().all(|it| is_safety(&original, it));
     let may_be_test = options.allows_any_timing && is_untimed;
+    let budget = Policy::of(scenario).costs.budget;
     let mut shrinker = Shrinker {
         may_be_test,
         failure: failure.clone(),
@@ -124,7 +134,9 @@ pub(crate) fn shrink_run(
         runs: 1,
         runs_max,
         work: 0,
-        work_max: if is_brief { Policy::of(scenario).costs.budget / 4 } else { u64::MAX },
+        work_max: if is_brief { budget / 4 } else { budget * BUDGET_FACTOR },
+        jobs,
+        screen: Screen::default(),
         duration: scenario.stop.at,
         is_stopped: false,
         lacks_steps: false,
@@ -208,6 +220,8 @@ struct Shrinker<'s> {
     /// The estimated cost of the runs so far, and its limit.
     work: u64,
     work_max: u64,
+    jobs: usize,
+    screen: Screen,
     /// The original `stop.at`.
     duration: SimDuration,
     is_stopped: bool,
@@ -486,17 +500,25 @@ impl Shrinker<'_> {
     }
 
     fn run(&mut self, scenario: &Scenario, record: bool) -> Option<Run> {
-        self.is_stopped =
-            self.is_stopped || self.work >= self.work_max || (self.progress)().is_break();
-        if self.is_stopped || !self.constraints.allow_upgrades(scenario) {
+        if !self.may_run(scenario) {
             return None;
         }
-        self.runs += 1;
         let run = run_without_explanations(scenario, record);
-        let cost =
-            Policy::of(scenario).costs.of_run(scenario, run.metrics.events, SimDuration::ZERO);
-        self.work = self.work.saturating_add(cost);
+        self.charge(self.constraints.policy.costs.of_whole(scenario, &run));
         Some(run)
+    }
+
+    /// Reports the progress, and returns whether the next run may have this scenario.
+    fn may_run(&mut self, scenario: &Scenario) -> bool {
+        self.is_stopped =
+            self.is_stopped || self.work >= self.work_max || (self.progress)().is_break();
+        !self.is_stopped && self.constraints.allow_upgrades(scenario)
+    }
+
+    /// Counts a run.
+    const fn charge(&mut self, cost: u64) {
+        self.runs += 1;
+        self.work = self.work.saturating_add(cost);
     }
 
     /// Returns the moment of the violation or panic, or `None` if no event caused the failure.

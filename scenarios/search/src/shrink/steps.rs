@@ -123,7 +123,9 @@ impl Shrinker<'_> {
         }
         let needs = self.failure.needs.clone();
         let listed = self.convert(current, losses).and_then(|mut listed| {
-            self.reduce_steps(&mut listed);
+            self.simplify(&mut listed);
+            self.walk_instead(&mut listed);
+            self.reduce_steps(&mut listed, usize::MAX);
             self.try_walks(&mut listed);
             let is_too_long = policy.limits_steps && listed.steps.len() > LIMITED_STEPS_MAX;
             (!is_too_long).then(|| self.write(listed))?
@@ -184,13 +186,12 @@ impl Shrinker<'_> {
             return None;
         }
         let keeps_times = is_timed(&steps);
-        // A missed deadline must remain after the last step, when the network is fair again.
-        let ends_run = !self.failure.is_liveness();
+        let interleaving = self.interleaving(steps);
+        let ends_run = interleaving.ends_run;
         if ends_run {
             scenario.environment.stop.at = UNLIMITED;
         }
-        scenario.environment.interleaving =
-            Some(Interleaving { steps, ends_run, ..Interleaving::default() });
+        scenario.environment.interleaving = Some(interleaving);
         let run = self.run(&scenario, false)?;
         let is_accepted = match test {
             Test::SameNeeds => self.is_reproduced(&scenario, &run),
@@ -210,17 +211,28 @@ impl Shrinker<'_> {
         Some(Listed { scenario, steps, trace, until })
     }
 
+    /// Returns the interleaving of some steps.
+    fn interleaving(&self, steps: Vec<InterleavingStep>) -> Interleaving {
+        // A missed deadline must remain after the last step, when the network is fair again.
+        Interleaving { steps, ends_run: !self.failure.is_liveness(), ..Interleaving::default() }
+    }
+
     /// Replaces `listed` with a candidate that has the failure and is smaller. Returns whether it
-    /// did.
+    /// did. The candidate keeps the scenario, unless it has its own.
     fn try_candidate(
         &mut self,
         listed: &mut Listed,
-        (scenario, steps): (Scenario, Vec<InterleavingStep>),
+        (scenario, steps): (Option<&Scenario>, Vec<InterleavingStep>),
         test: Test,
     ) -> bool {
-        if permanent_crashes(&steps) > permanent_crashes(&listed.steps) {
+        let scenario = scenario.unwrap_or(&listed.scenario);
+        if self.should_stop()
+            || permanent_crashes(&steps) > permanent_crashes(&listed.steps)
+            || !self.may_fail((scenario, self.interleaving(steps.clone())))
+        {
             return false;
         }
+        let scenario = scenario.clone();
         let needs = self.failure.needs.clone();
         let current = size(listed);
         let result = self.replay(scenario, steps, test);
@@ -240,7 +252,7 @@ impl Shrinker<'_> {
     ) -> bool {
         let mut steps = listed.steps.clone();
         edit(&mut steps);
-        steps != listed.steps && self.try_candidate(listed, (listed.scenario.clone(), steps), test)
+        steps != listed.steps && self.try_candidate(listed, (None, steps), test)
     }
 
     fn try_without(&mut self, listed: &mut Listed, removed: impl Fn(usize) -> bool) -> bool {
@@ -250,22 +262,19 @@ impl Shrinker<'_> {
         })
     }
 
-    /// Applies all reductions until none of them preserves the failure. The cheap ones come first.
-    pub(super) fn reduce_steps(&mut self, listed: &mut Listed) {
+    /// Applies all reductions until none of them preserves the failure. The cheap ones come first, and
+    /// the others follow only if those leave at most `steps_max` steps.
+    pub(super) fn reduce_steps(&mut self, listed: &mut Listed, steps_max: usize) {
         loop {
-            self.assume_links(listed);
-            self.try_edit(listed, Test::SameNeeds, |all| {
-                all.iter_mut().for_each(|it| it.at = None)
-            });
-            self.try_edit(listed, Test::SameNeeds, |all| all.retain(|it| !it.is_plain_loopback()));
-            self.try_edit(listed, Test::SameNeeds, |all| {
-                all.iter_mut().for_each(|it| replace_exact_choices(it, 0))
-            });
+            self.simplify(listed);
             // Each of these also runs if an earlier one has succeeded.
             let has_changed = self.remove_faulty_steps(listed)
                 | self.remove_groups(listed)
                 | self.remove_ranges(listed)
                 | self.remove_requests(listed);
+            if !has_changed && listed.steps.len() > steps_max {
+                return;
+            }
             let has_changed = has_changed
                 || self.remove_node(listed)
                 || self.remove_pair(listed)
@@ -277,6 +286,16 @@ impl Shrinker<'_> {
                 return;
             }
         }
+    }
+
+    /// Removes the frames of links, the times and the exact choices, which takes one run each.
+    fn simplify(&mut self, listed: &mut Listed) {
+        self.assume_links(listed);
+        self.try_edit(listed, Test::SameNeeds, |all| all.iter_mut().for_each(|it| it.at = None));
+        self.try_edit(listed, Test::SameNeeds, |all| all.retain(|it| !it.is_plain_loopback()));
+        self.try_edit(listed, Test::SameNeeds, |all| {
+            all.iter_mut().for_each(|it| replace_exact_choices(it, 0))
+        });
     }
 
     /// Removes the drops, the duplicates and the crashes that only shifted the timing.
@@ -354,9 +373,26 @@ impl Shrinker<'_> {
     }
 
     fn remove_pair(&mut self, listed: &mut Listed) -> bool {
-        let count = listed.steps.len();
-        let mut pairs = (0..count).flat_map(|first| (0..first).map(move |other| [first, other]));
-        count <= PAIRS_MAX && pairs.any(|pair| self.try_without(listed, |it| pair.contains(&it)))
+        if listed.steps.len() > PAIRS_MAX {
+            return false;
+        }
+        let pairs = independent_pairs(&listed.steps);
+        let empty = self.interleaving(Vec::new());
+        let mut next = 0;
+        loop {
+            let candidate = |position: usize| {
+                let mut steps = listed.steps.clone();
+                pairs[position].iter().for_each(|removed| _ = steps.remove(*removed));
+                (&listed.scenario, Interleaving { steps, ..empty.clone() })
+            };
+            let Some(position) = self.first_failing(next..pairs.len(), &candidate) else {
+                return false;
+            };
+            if self.try_without(listed, |step| pairs[position].contains(&step)) {
+                return true;
+            }
+            next = position + 1;
+        }
     }
 
     /// Removes a timer's step, so that the messages of an earlier attempt take the place of its own.
@@ -370,7 +406,7 @@ impl Shrinker<'_> {
     fn remove_requests(&mut self, listed: &mut Listed) -> bool {
         let expanded = expand_workload(&listed.scenario, &listed.trace, listed.until);
         let Some(Ok(scenario)) = expanded.map(|it| listed.scenario.with(it)) else { return false };
-        self.try_candidate(listed, (scenario, listed.steps.clone()), Test::SameNeeds)
+        self.try_candidate(listed, (Some(&scenario), listed.steps.clone()), Test::SameNeeds)
     }
 
     /// Removes a node. A smaller cluster has a smaller quorum, so a failure that needs a minority
@@ -384,7 +420,7 @@ impl Shrinker<'_> {
             for removed in [None].into_iter().chain((0..further).rev().map(Some)) {
                 let mut steps = steps.clone();
                 removed.map(|it| steps.remove(it));
-                if self.try_candidate(listed, (scenario.clone(), steps), Test::SameNeeds) {
+                if self.try_candidate(listed, (Some(&scenario), steps), Test::SameNeeds) {
                     return true;
                 }
             }
@@ -396,7 +432,9 @@ impl Shrinker<'_> {
     fn bypass_forwarding(&mut self, listed: &mut Listed) -> bool {
         (0..listed.steps.len()).any(|position| {
             let candidate = redirect_request(listed, position);
-            candidate.is_some_and(|it| self.try_candidate(listed, it, Test::SameNeeds))
+            candidate.is_some_and(|(scenario, steps)| {
+                self.try_candidate(listed, (Some(&scenario), steps), Test::SameNeeds)
+            })
         })
     }
 
@@ -432,7 +470,7 @@ impl Shrinker<'_> {
         if let Some(guarantee) = listed.scenario.assumable_guarantee()
             && let Ok(scenario) = listed.scenario.edited(|it| it.assume_links(guarantee))
         {
-            self.try_candidate(listed, (scenario, without_frames(listed)), Test::SameNeeds);
+            self.try_candidate(listed, (Some(&scenario), without_frames(listed)), Test::SameNeeds);
         }
     }
 
@@ -470,6 +508,23 @@ impl Shrinker<'_> {
             is_exact.then_some(parsed)
         })
     }
+}
+
+/// Returns the pairs of positions, the later one first, except those in which the earlier step has
+/// led to the message of the later one. That message would be missing anyway.
+fn independent_pairs(steps: &[InterleavingStep]) -> Vec<[usize; 2]> {
+    let sender_of = |position: &usize| {
+        let parent = steps[*position].sender().and(steps[*position].origin)?.parent;
+        steps[..*position]
+            .iter()
+            .position(|step| step.origin.is_some_and(|origin| origin.event == parent))
+    };
+    let mut pairs = Vec::new();
+    for later in 0..steps.len() {
+        let causes = BTreeSet::from_iter(std::iter::successors(sender_of(&later), sender_of));
+        pairs.extend((0..later).filter(|step| !causes.contains(step)).map(|step| [later, step]));
+    }
+    pairs
 }
 
 /// Replaces each exact jitter or duration with its minimum (option 0) or its maximum (option 1).
@@ -581,7 +636,12 @@ fn without_frames(listed: &Listed) -> Vec<InterleavingStep> {
             text: message.text.clone(),
             digest: None,
             // The frame may have been a retransmission, so only the text identifies the message.
-            origin: Some(StepOrigin { event, parent: u64::MAX, kind: message.digest.kind }),
+            origin: Some(StepOrigin {
+                event,
+                parent: u64::MAX,
+                kind: message.digest.kind,
+                hash: None,
+            }),
             ..step.clone()
         }));
     }

@@ -187,6 +187,7 @@ impl ScenarioCheck<'_> {
         let mut plan =
             self.planned_run.search_plan(self.sources, self.registry, &args.faults(), seed)?;
         plan.keeps_going = args.keeps_going();
+        plan.options.check_determinism = args.check_determinism;
         plan.seeds = match &args.seeds {
             Some(seeds) => seeds.clone(),
             None if args.long.is_some() || args.only.is_some() => {
@@ -197,7 +198,6 @@ impl ScenarioCheck<'_> {
         plan.seeds.shard = self.shard;
         plan.max_inconclusive = args.max_inconclusive;
         plan.jobs = args.jobs.unwrap_or(plan.jobs);
-        plan.options.check_determinism = args.check_determinism;
         plan.options.is_interrupted = Some(interrupt::is_requested);
         Ok(plan)
     }

@@ -65,6 +65,9 @@ pub trait Checkers {
     /// checkers.
     fn verdicts(&self, end: &RunEnd) -> Vec<PropertyVerdict>;
 
+    /// Like [`Checkers::verdicts`], for one checker.
+    fn verdict(&self, checker: usize, end: &RunEnd) -> PropertyVerdict;
+
     /// Stores the position of the running checker in `slot` from now on, counting from 1, and 0 while
     /// none is running. Another thread can sample it to profile the checkers.
     fn publish_activity(&mut self, slot: Arc<AtomicUsize>);
@@ -176,25 +179,6 @@ impl<P: Port> TypedCheckers<P> {
 
     fn add(&mut self, check: Check<P>, has_limit: bool) {
         self.entries.push(CheckerEntry { check, has_limit, violation: None, late_copy: None });
-    }
-
-    fn fork(&self) -> Self {
-        let mut entries = Vec::with_capacity(self.entries.len());
-        for entry in &self.entries {
-            entries.push(CheckerEntry {
-                check: entry.check.clone(),
-                has_limit: entry.has_limit,
-                violation: entry.violation.clone(),
-                late_copy: None,
-            });
-        }
-        TypedCheckers {
-            entries,
-            first_metric_index: self.first_metric_index,
-            monitors: self.monitors.clone(),
-            saved: Vec::new(),
-            activity: Activity(None),
-        }
     }
 
     pub(super) fn reset(&mut self) {
@@ -446,10 +430,18 @@ impl<P: Port> Checkers for TypedCheckers<P> {
     }
 
     fn verdicts(&self, end: &RunEnd) -> Vec<PropertyVerdict> {
-        let mut copy = self.fork();
-        let mut verdicts = copy.verdicts_at_stop(end);
-        copy.conclude_safety(end, &mut verdicts);
-        verdicts
+        Vec::from_iter((0..self.entries.len()).map(|checker| self.verdict(checker, end)))
+    }
+
+    fn verdict(&self, checker: usize, end: &RunEnd) -> PropertyVerdict {
+        let CheckerEntry { check, has_limit, violation, .. } = &self.entries[checker];
+        let mut copy = CheckerEntry {
+            check: check.clone(),
+            has_limit: *has_limit,
+            violation: violation.clone(),
+            late_copy: None,
+        };
+        copy.verdict(end)
     }
 
     fn publish_activity(&mut self, slot: Arc<AtomicUsize>) {

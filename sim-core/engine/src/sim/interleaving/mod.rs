@@ -64,6 +64,9 @@ pub struct RandomWalk {
     /// A leader then keeps its followers and its lease. Otherwise, each timer waits for its whole
     /// duration. A list of such steps needs the times of the firings.
     pub keeps_deadlines: bool,
+    /// Whether all pending events have about the same chance, and only the bridge disturbs the nodes.
+    /// This suits a short walk, in which the rivals must overlap from the start.
+    pub is_even: bool,
     /// Whether messages can be duplicated.
     pub duplicates: bool,
     /// Whether no message arrives after one from a later incarnation of its sender, as on a

@@ -277,20 +277,19 @@ impl<'t> Recording<'t> {
         let trace = self.trace;
         let value = text.map_or(ValueInfo::Unknown, |it| trace.value(it));
         let text = text.map_or("", |it| trace.string(it));
-        let (kind, digest) = match value {
-            ValueInfo::Message { kind, frame, .. } => {
-                (kind, self.ambiguous.contains(text).then(|| short_digest(frame)))
-            }
+        let (kind, hash) = match value {
+            ValueInfo::Message { kind, frame, .. } => (kind, Some(frame)),
             ValueInfo::Other(kind) => (kind, None),
             ValueInfo::Tick | ValueInfo::MetricSample | ValueInfo::Unknown => ("", None),
         };
+        let digest = hash.filter(|_| self.ambiguous.contains(text)).map(short_digest);
         // The cause is the effect that sent the message or set the timer.
         let parent = self.cause_of(event.cause);
         self.steps.push(InterleavingStep {
             at: Some(event.at.since(SimTime::ZERO)),
             text: text.to_owned(),
             digest,
-            origin: Some(StepOrigin { event: event.id, parent, kind }),
+            origin: Some(StepOrigin { event: event.id, parent, kind, hash }),
             ..InterleavingStep::new(action, node)
         });
     }

@@ -88,6 +88,8 @@ pub struct StepOrigin {
     pub parent: u64,
     /// The kind of the message or the timer.
     pub kind: &'static str,
+    /// The hash of the message, if it is known. Comparing it is faster than formatting the message.
+    pub hash: Option<u64>,
 }
 
 impl InterleavingStep {

@@ -72,10 +72,9 @@ impl Processes {
     ) -> Option<SimTime> {
         let state = self.fault_state.get_mut(&node).filter(|state| !state.slowdowns.is_empty())?;
         let key = self.keys.processing.get();
-        let delays = state.slowdowns.iter().map(|((processing, ordinal), _)| {
-            (processing, key.at(u64::from(node.0), u64::from(*ordinal)))
-        });
-        let at = now.after(total_delay(delays, 0));
+        let slowdowns = state.slowdowns.iter();
+        let delays = slowdowns.map(|((processing, ordinal), _)| (processing, u64::from(*ordinal)));
+        let at = now.after(total_delay(delays, |ordinal| key.at(u64::from(node.0), ordinal), 0));
         state.slowdowns.values_mut().for_each(|(_, ordinal)| *ordinal += 1);
         state.work = Work::Handling(input, at.as_nanos());
         self.pending_inputs += 1;

@@ -37,8 +37,8 @@ pub(super) struct DiskFaults {
 impl DiskFaults {
     /// Samples the time that a write takes, if the disk is slow.
     pub(super) fn total_latency(&self, draws: Draws) -> Option<SimDuration> {
-        let latencies = self.latency.iter().map(|(latency, _)| (latency, draws));
-        (!self.latency.is_empty()).then(|| total_delay(latencies, 1))
+        let latencies = self.latency.iter().map(|(latency, _)| (latency, 0));
+        (!self.latency.is_empty()).then(|| total_delay(latencies, |_| draws, 1))
     }
 
     /// Returns the number of recent writes that a crash would lose.

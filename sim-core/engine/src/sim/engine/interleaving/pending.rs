@@ -24,6 +24,10 @@ pub(super) struct Pending {
     pub(super) withheld: Vec<PendingEvent>,
     /// The number of events that have been added.
     added: u64,
+    /// No event with a lower sequence number is a loopback.
+    first_loopback: u64,
+    /// The number of crashes when the events were last searched for obsolete ones.
+    known_crashes: u64,
     /// Whether the workload has more requests than were added.
     is_workload_truncated: bool,
     /// The [`StepOrigin::event`](crate::sim::StepOrigin::event) of the latest step.
@@ -83,6 +87,10 @@ impl PendingEvent {
         }
     }
 
+    fn is_loopback(&self) -> bool {
+        self.sender() == Some(self.node)
+    }
+
     pub(super) const fn is_request(&self) -> bool {
         matches!(self.kind, PendingKind::Request { .. })
     }
@@ -110,11 +118,21 @@ impl PendingEvent {
 }
 
 impl Pending {
+    /// Starts with the events of a run that has begun without steps.
+    pub(super) fn adopt(&mut self, events: Vec<PendingEvent>) {
+        self.added = events.last().map_or(0, |event| event.sequence + 1);
+        self.events = events;
+    }
+
     /// Returns the indices of the messages that nodes have sent to themselves, oldest first.
     pub(super) fn loopbacks(&self) -> impl Iterator<Item = usize> {
-        // A random walk delivers such a message before it weighs any event.
-        let unweighed = self.weighed()..self.events.len();
-        unweighed.filter(|it| self.events[*it].sender() == Some(self.events[*it].node))
+        let candidates = self.position_of(self.first_loopback)..self.events.len();
+        candidates.filter(|index| self.events[*index].is_loopback())
+    }
+
+    /// Returns the index of the first event with at least this sequence number.
+    pub(super) fn position_of(&self, sequence: u64) -> usize {
+        self.events.partition_point(|event| event.sequence < sequence)
     }
 
     /// Returns the withheld events to the places that they have in a replay of the steps.
@@ -160,6 +178,7 @@ impl AnyEngine<'_> {
     pub(super) fn hold_queued_events(&mut self, pending: &mut Pending, keeps_faults: bool) {
         let now = self.scheduler.now();
         let mut phases = Vec::new();
+        let known_events = pending.events.len();
         while self.scheduler.next_at().is_some()
             && let Some((at, node, event)) = self.scheduler.pop()
         {
@@ -210,11 +229,18 @@ impl AnyEngine<'_> {
         for (at, node, phase) in phases {
             self.scheduler.push(at, node, phase);
         }
-        let mut kept = 0;
+        // Only a crash or a canceled timer makes an earlier event obsolete, unless a walk restores it.
+        let has_crash = std::mem::replace(&mut pending.known_crashes, self.crashes) < self.crashes;
+        let may_restore = self.crashes > 0 && pending.weighed() > 0;
+        let has_change = has_crash || may_restore || self.timers.tombstones() > 0;
+        let mut kept = if has_change { 0 } else { known_events };
         while let Some(index) = pending.events[kept..].iter().position(|it| self.is_obsolete(it)) {
             kept += index;
             self.discard(pending.events.remove(kept));
         }
+        let oldest = pending.loopbacks().next();
+        pending.first_loopback =
+            oldest.map_or(pending.added, |index| pending.events[index].sequence);
     }
 
     fn create_pending_request(
@@ -288,9 +314,12 @@ impl AnyEngine<'_> {
         let fitting = (0..events.len()).filter(|it| events[*it].fits(step));
         let candidates = fitting.filter(is_next).take(count);
         let value = |index: usize| self.cluster.values().get(events[index].value);
-        let is_exact = |index: &usize| {
-            step.digest.is_none_or(|it| short_digest(value(*index).hash()) == it)
-                && step_text(value(*index)) == step.text
+        let is_exact = |index: &usize| match step.origin.and_then(|origin| origin.hash) {
+            Some(hash) => value(*index).hash() == hash,
+            None => {
+                step.digest.is_none_or(|digest| short_digest(value(*index).hash()) == digest)
+                    && step_text(value(*index)) == step.text
+            }
         };
         if let Some(origin) = step.origin {
             if step.action == StepAction::Request {
@@ -298,7 +327,11 @@ impl AnyEngine<'_> {
             }
             let of_kind = |index: &usize| value(*index).kind() == origin.kind;
             let children = candidates.clone().filter(|it| events[*it].parent == origin.parent);
-            let child = children.filter(of_kind).min_by_key(|it| !is_exact(it));
+            let mut children = children.filter(of_kind);
+            let child = match children.clone().nth(1) {
+                Some(_) => children.min_by_key(|index| !is_exact(index)),
+                None => children.next(),
+            };
             let found = child.or_else(|| candidates.clone().find(is_exact));
             // A timer is often set again by another step.
             return match (found, step.action) {

@@ -133,11 +133,14 @@ impl Walker {
     /// Replaces the cut.
     pub(super) fn move_cut(&mut self, cut: Cut, pending: &mut Pending) {
         let previous = std::mem::replace(&mut self.cut, cut);
-        for index in (0..pending.withheld.len()).rev() {
-            let event = &pending.withheld[index];
-            if self.faults.cuts_delay && previous.blocks(event) && !cut.blocks(event) {
-                let index = restore(pending, index);
-                make_ready(&mut pending.events[index]);
+        if self.faults.cuts_delay {
+            let is_released =
+                |event: &mut PendingEvent| previous.blocks(event) && !cut.blocks(event);
+            let count = pending.events.len();
+            pending.events.extend(pending.withheld.extract_if(.., is_released));
+            if pending.events.len() > count {
+                pending.events[count..].iter_mut().for_each(|event| _ = make_ready(event));
+                pending.events.sort_by_key(|event| event.sequence);
             }
         }
         let is_stopped = |it: &mut PendingEvent| cut.blocks(it) && self.can_withhold(it);

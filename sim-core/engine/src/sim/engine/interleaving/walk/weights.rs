@@ -10,9 +10,7 @@ use crate::sim::engine::interleaving::pending::{Pending, PendingEvent, PendingKi
 use crate::sim::interleaving::RandomWalk;
 use crate::sim::net::NetworkState;
 
-/// The candidates for the weight of a timer kind.
-const TIMER_WEIGHTS: [u32; 5] = [3_000, 1_000, 1_000, 300, 100];
-/// The divisor of that weight at a bridge, which should serve the two sides, and not compete.
+/// The divisor of the weight of a timer at a bridge, which should serve the two sides, and not compete.
 const BRIDGE_TIMER_DIVISOR: u32 = 10;
 /// The candidates for the percentage of the messages of one kind that are held.
 const HELD_PERCENTS: [u32; 7] = [0, 0, 10, 30, 30, 60, 90];
@@ -75,9 +73,9 @@ impl Walker {
                 if *count <= self.events.ready_requests { self.events.request_weight } else { 0 }
             }
             PendingKind::Timer { .. } if is_at_bridge => {
-                of_kind(TIMER_DRAWS).choose(&TIMER_WEIGHTS) / BRIDGE_TIMER_DIVISOR
+                of_kind(TIMER_DRAWS).choose(self.events.timer_weights) / BRIDGE_TIMER_DIVISOR
             }
-            PendingKind::Timer { .. } => of_kind(TIMER_DRAWS).choose(&TIMER_WEIGHTS),
+            PendingKind::Timer { .. } => of_kind(TIMER_DRAWS).choose(self.events.timer_weights),
             PendingKind::Message { .. } if self.events.held_scale == 0 => ON_TIME,
             PendingKind::Message { from, .. } => {
                 let channel = from.0 * RandomWalk::NODES_MAX + event.node.0;
