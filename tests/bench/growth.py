@@ -84,8 +84,33 @@ def view(scale: int) -> list[str]:
     return ["view", *scenario("nodes: 5, protocol: EagerMulticast", workload), "-o", "case.html"]
 
 
+def outputs(scale: int) -> list[str]:
+    count = 50 * scale
+    listed = ",\n".join(f'"every node outputs \'m {number}\'"' for number in range(2, count + 1))
+    workload = f"workload: [(every: 1ms, count: {count}, {MULTICAST})]"
+    return ["run", *scenario("nodes: 3, protocol: EagerMulticast", workload, f"expect: [{listed}]")]
+
+
+def slowdowns(scale: int) -> list[str]:
+    count = 100 * scale
+    listed = ",\n".join(f"Slow(node: 1, processing: 1us, at: {10 * index}ms, for: {10 * count}ms)" for index in range(count))
+    workload = f"workload: [(every: 10ms, count: {count}, {MULTICAST})]"
+    return ["run", *scenario("nodes: 3, protocol: EagerMulticast", workload, f"faults: [{listed}]")]
+
+
+def link_timers(scale: int) -> list[str]:
+    network = 'network: (latency: Uniform(1ms, 5ms), uplink: "100kbit/s")'
+    workload = f"workload: [(at: 1ms, {MULTICAST})]"
+    return ["run", *scenario(f"nodes: {2500 * scale}, protocol: BestEffortMulticast, trace: Off", network, workload)]
+
+
+def payload(scale: int) -> list[str]:
+    workload = f'workload: [(at: 1ms, size: "{10 * scale}KiB", {MULTICAST})]'
+    return ["view", *scenario("nodes: 3, protocol: EagerMulticast", workload), "-o", "case.html"]
+
+
 Case = Callable[[int], list[str]]
-CASES: list[Case] = [assertions, partitions, sweep, calls, search, shrinking, history, view]
+CASES: list[Case] = [assertions, partitions, sweep, calls, search, shrinking, history, view, outputs, slowdowns, link_timers, payload]
 
 
 def measure(stormglass: Path, case: Case, scale: int) -> tuple[int, float, float]:

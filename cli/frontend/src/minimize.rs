@@ -21,7 +21,7 @@ use crate::budget::shrink_deadline;
 use crate::console::Console;
 use crate::error::Error;
 use crate::interrupt;
-use crate::plan::PlannedRun;
+use crate::plan::{PlannedRun, cpu_count};
 use crate::progress::Progress;
 use crate::run_report::render_footer;
 use crate::run_report::run_without_saving;
@@ -36,7 +36,8 @@ pub fn minimize(scenario: &Scenario, failure: &Failure, out: Console) -> Minimiz
     };
     with_progress(&|progress| progress.set_message(&format!("shrinking {}", failure.property)));
     let deadline = shrink_deadline(None, scenario);
-    let minimized = shrink(scenario, failure, ShrinkOptions::default(), &|| {
+    let options = ShrinkOptions { jobs: cpu_count(), ..ShrinkOptions::default() };
+    let minimized = shrink(scenario, failure, options, &|| {
         with_progress(&Progress::increment);
         if deadline.is_some_and(|deadline| Instant::now() > deadline) {
             ControlFlow::Break(())

@@ -145,20 +145,18 @@ fn a_periodic_protocol_ends_early_except_in_run() {
         snapshot.lines().count() < 320 && snapshot.contains("until after the last"),
         "{snapshot}"
     );
-    project.expect(
-        "check s.ron --seeds 9",
-        0,
-        &["7 runs ended early, because the scenario settles at 1"],
-    );
+    project.expect("check s.ron --seeds 9", 0, &[" runs ended early, once the system had settled"]);
     project.expect("udp run s.ron --processes", 0, &["when its simulation had settled"]);
-    for (run, is_full) in [(1, true), (4, false), (5, true)] {
-        let command = format!("check s.ron --chaos none --run {run}");
-        assert_eq!(project.expect(&command, 0, &[]).contains("virtual time 1min"), is_full);
-    }
+    project.expect("check s.ron --chaos none --run 4", 0, &["virtual time 1min"]);
     let random = "--set workload=[(rate:\"0.2/s\",count:1,node:0,do:Multicast(\"r\"))]";
     project.expect(&format!("check s.ron --chaos none --seeds 12 {random}"), 0, &["PASS"]);
-    let stated = project.expect("check s.ron --seeds 9 --set stop.at=60s", 0, &[]);
-    assert!(!stated.contains("settles"), "{stated}");
+    project.expect(
+        "check s.ron --chaos none --seeds 9 --set stop.at=60s",
+        0,
+        &["7 runs ended early"],
+    );
+    let endless = project.expect("check s.ron --seeds 9 --set stop.when=Never", 0, &[]);
+    assert!(!endless.contains("ended early"), "{endless}");
 }
 
 /// Under random loss, a heartbeat detector can suspect a live node at any time.

@@ -16,8 +16,8 @@ pub fn run_in_order<T: Send, W: FnMut(u64) -> T>(
     new_worker: impl Fn() -> W + Sync,
     mut consume: impl FnMut(T) -> ControlFlow<()>,
 ) {
-    // WebAssembly has no threads.
-    if cfg!(target_family = "wasm") {
+    // WebAssembly has no threads, and a single worker would only add the cost of waking one.
+    if cfg!(target_family = "wasm") || jobs <= 1 {
         let _ = (0..task_count).map(new_worker()).try_for_each(consume);
         return;
     }

@@ -27,11 +27,7 @@ impl EarlyEnd {
         {
             return None;
         }
-        let mut first = scenario.clone();
-        if !first.reseed(seed) {
-            first = scenario.edited(|environment| environment.seed = seed).ok()?;
-        }
-        let run = observe_settling(first);
+        let run = observe_settling(scenario.with_seed(seed)?);
         let mut goals = run.assertions.iter().filter(|result| is_goal(result));
         (!run.stop_reason.is_cut_short()).then(|| EarlyEnd {
             end_of_work: run.settled.at.map(|at| at.since(SimTime::ZERO)),

@@ -3,6 +3,7 @@
 mod compatibility;
 mod examples;
 mod interface;
+mod late_bugs;
 mod node;
 mod payload;
 mod promises;

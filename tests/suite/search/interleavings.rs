@@ -233,13 +233,15 @@ fn only_the_full_runs_of_a_scenario_that_settles_have_late_faults() {
     let families = Some(vec![FaultFamily::Crashes]);
     let faults = RandomFaults { families, ..RandomFaults::default() };
     let plan = SearchPlan::new(loader, &base).with_faults(&faults).unwrap();
-    let runs = (2..=200).filter_map(|run| plan.scenario_of(run));
-    let (full, settled): (Vec<_>, Vec<_>) = runs.partition(|it| it.stop.at >= base.stop.at);
-    let has_late_fault = |run: &format::Scenario| {
-        run.faults.iter().any(|it| it.earliest_start() > kernel::time::SimDuration::from_secs(10))
+    let has_late_fault = |run: &u64| {
+        let faults = &plan.scenario_of(*run).unwrap().environment.faults;
+        faults.iter().any(|it| it.earliest_start() > kernel::time::SimDuration::from_secs(10))
     };
-    assert_eq!(full.len(), 25);
-    assert!(full.iter().any(has_late_fault) && !settled.iter().any(has_late_fault));
+    let late = Vec::from_iter((2..=200).filter(has_late_fault));
+    let is_full =
+        |run: &u64| std::ptr::eq(plan.source(*run).chaos.unwrap(), plan.runs().chaos.unwrap());
+    assert_eq!((2..=200).filter(is_full).count(), 25);
+    assert!(!late.is_empty() && late.iter().all(is_full));
 }
 
 #[test]

@@ -7,7 +7,7 @@ use std::mem::discriminant;
 use builtin::builtin_registry;
 use engine::sim::{Bridge, Interleaving, RandomWalk};
 use engine::trace::{TraceEvent, TraceEventKind};
-use format::{FaultKind, RequestSchedule, Scenario, Sources};
+use format::{FaultKind, RequestInterval, RequestSchedule, Scenario, Sources};
 use kernel::id::NodeId;
 use kernel::time::SimDuration;
 use rand::{RngExt, SeedableRng};
@@ -170,6 +170,64 @@ fn another_workload_keeps_single_requests_and_the_stated_end() {
         }
     }
     assert_eq!(Vec::from_iter(seen), [(1, false), (2, false), (2, true), (3, false), (3, true)]);
+}
+
+/// Progress can depend on the entry that ends last, such as a flush.
+#[test]
+fn a_run_that_checks_liveness_keeps_the_last_entry_last() {
+    let rng = &mut ChaCha8Rng::seed_from_u64(1);
+    let last_request = |entry: &format::WorkloadEntry| match entry.schedule {
+        RequestSchedule::Repeated {
+            every: RequestInterval::Period(every), from, count, ..
+        } => from.saturating_add(every.saturating_mul(count.unwrap() - 1)),
+        RequestSchedule::Once { at } => at,
+        RequestSchedule::Repeated { .. } => unreachable!(),
+    };
+    let mut resized = 0;
+    for _ in 0..30 {
+        let mut entry = |payload| {
+            let at = rng.random_range(0..3) * rng.random_range(1..200);
+            let series = format!(
+                "every: {}ms, count: {},",
+                rng.random_range(1..50),
+                rng.random_range(2..12)
+            );
+            let series = if rng.random_ratio(1, 4) { String::new() } else { series };
+            format!(r#"(at: {at}ms, {series} node: 0, do: Multicast("{payload}"))"#)
+        };
+        let base = scenario(&format!(
+            r#"(name: "s", nodes: 2, protocol: BestEffortMulticast, links: Assumed(Reliable),
+            chaos: (except: [Pauses]), expect: ["always no_creation", "eventually validity within 1s"],
+            workload: [{}, {}])"#,
+            entry("a"),
+            entry("b")
+        ));
+        let order =
+            |run: &Scenario| last_request(&run.workload[0]).cmp(&last_request(&run.workload[1]));
+        for run in searched_runs(&base, 40).iter().filter(|run| run.expect.len() == 2) {
+            assert_eq!(order(run), order(&base), "{}", run.text());
+            resized += usize::from(run.workload[0].schedule != base.workload[0].schedule);
+        }
+    }
+    assert!(resized > 20, "{resized}");
+}
+
+#[test]
+fn the_number_of_jobs_changes_no_minimized_failure() {
+    let sources = Sources::new();
+    let loader = scenario_loader(&sources, builtin_registry().entries());
+    let base =
+        scenario(&format!(r#"(name: "s", nodes: 3, protocol: Paxos(bug: IgnoresVotes), {PAXOS})"#));
+    for seed in 1..=3 {
+        let minimized = |jobs| {
+            let mut plan = SearchPlan::new(loader, &base);
+            plan.seed = Some(seed);
+            plan.jobs = jobs;
+            let plan = plan.with_faults(&RandomFaults::default()).unwrap();
+            search(&plan, &()).minimized[0].scenario.clone()
+        };
+        assert_eq!(minimized(1), minimized(3));
+    }
 }
 
 #[test]

@@ -3,7 +3,7 @@
 
 use format::{RequestSchedule, StopConditions};
 use kernel::time::SimDuration;
-use run::{Run, RunOptions, Settlement, evaluate};
+use run::{Replications, Run, RunOptions, Settling, evaluate, observe_settling, settled_end};
 
 use super::inputs::{Input, template};
 
@@ -18,16 +18,19 @@ fn holds(inputs: &[Input]) {
             late.schedule = RequestSchedule::Once { at: SimDuration::from_secs(30) };
             scenario = scenario.edited(|it| it.workload.push(late)).unwrap_or(scenario);
         }
-        let Some(settlement) = Settlement::of(&scenario) else { continue };
-        let run_until = |end| evaluate(&scenario.ending_at(end), RunOptions::default());
         let activity = |run: &Run| {
             let counters = &run.metrics.counters;
             (counters.requests, counters.indications, counters.recoveries)
         };
-        let full = run_until(scenario.stop.at);
-        assert!(settlement.end_of_work <= settlement.end && settlement.end < scenario.stop.at);
-        assert_eq!(activity(&run_until(settlement.end_of_work)), activity(&full), "{input}");
-        assert_eq!(run_until(settlement.end).verdict, full.verdict, "{input}");
+        let full = observe_settling(scenario.clone());
+        let settling = Settling::Ends(full.settled.patience);
+        let early = Replications::new(scenario.clone()).set_settling(settling).run();
+        assert_eq!(activity(&early), activity(&full), "{input}");
+        let Some(end) = settled_end(&scenario) else { continue };
+        let run_until = |end| evaluate(&scenario.ending_at(end), RunOptions::default());
+        assert!(early.metrics.virtual_time_ns < full.metrics.virtual_time_ns, "{input}");
+        assert_eq!(activity(&run_until(end)), activity(&full), "{input}");
+        assert_eq!(run_until(end).verdict, run_until(scenario.stop.at).verdict, "{input}");
         settled += 1;
     }
     assert!(settled > 0);

@@ -174,6 +174,18 @@ impl Scenario {
         can_reseed
     }
 
+    /// Returns a copy with another seed, or `None` if its random topology is invalid.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_seed(&self, seed: u64) -> Option<Scenario> {
+        let mut copy = self.clone();
+        if copy.reseed(seed) {
+            Some(copy)
+        } else {
+            self.edited(|environment| environment.seed = seed).ok()
+        }
+    }
+
     /// Returns the bytes that the overlay and the nodes need even without protocol state.
     pub(crate) fn minimum_memory(&self) -> u64 {
         u64::from(self.nodes) * BYTES_PER_NODE + self.overlay.memory_bytes()

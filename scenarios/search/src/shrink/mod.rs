@@ -500,10 +500,15 @@ impl Shrinker<'_> {
     }
 
     fn run(&mut self, scenario: &Scenario, record: bool) -> Option<Run> {
-        if !self.may_run(scenario) {
-            return None;
-        }
-        let run = run_without_explanations(scenario, record);
+        self.run_with(scenario, |scenario| run_without_explanations(scenario, record))
+    }
+
+    fn run_with(
+        &mut self,
+        scenario: &Scenario,
+        execute: impl FnOnce(&Scenario) -> Run,
+    ) -> Option<Run> {
+        let run = self.may_run(scenario).then(|| execute(scenario))?;
         self.charge(self.constraints.policy.costs.of_whole(scenario, &run));
         Some(run)
     }

@@ -192,7 +192,7 @@ impl Shrinker<'_> {
             scenario.environment.stop.at = UNLIMITED;
         }
         scenario.environment.interleaving = Some(interleaving);
-        let run = self.run(&scenario, false)?;
+        let run = self.run_with(&scenario, record)?;
         let is_accepted = match test {
             Test::SameNeeds => self.is_reproduced(&scenario, &run),
             Test::Equivalent => self.accepts_as_equivalent(&scenario, &run),
@@ -200,7 +200,6 @@ impl Shrinker<'_> {
         if !is_accepted || !ends_run && run.interleaving.last_event.is_none() {
             return None;
         }
-        let run = record(&scenario);
         let until = self.last_relevant_event(&run)?;
         let trace = run.trace?;
         let mut steps = recorded_steps(&trace, until, &|it| it.index() < scenario.faults.len());
