@@ -38,6 +38,37 @@ def test_a_search_omits_the_operation_that_undoes_another(project):
     project.run("stormglass check s.ron --seeds 300", 1, "omitted some entries of the workload")
 
 
+BUFFER = """
+from stormglass import Liveness, Node, operation
+
+class Buffer(Node):
+    @operation
+    def put(self):
+        return True
+
+    @operation
+    def flush(self):
+        self.output("flushed")
+        return True
+
+class Flushed(Liveness):
+    def on_request(self, request):
+        if request.operation == "Put":
+            self.require(request.node, "a write stays in the buffer")
+
+    def on_flushed(self, node):
+        self.meet(node)
+"""
+
+
+@pytest.mark.parametrize("flushes", ["at: 2s", "every: 50ms, count: 30", "every: 2s, count: 2"])
+def test_progress_may_need_a_final_flush(project, flushes):
+    project.write("node.py", BUFFER)
+    workload = f"[(every: 100ms, count: 10, node: 0, do: Put), ({flushes}, node: 0, do: Flush)]"
+    project.scenario(f'workload: {workload}, expect: ["eventually flushed within 10s"]', 1)
+    project.run("stormglass check s.ron --seeds 300")
+
+
 SPINNER = """
 import random
 from stormglass import Node, Safety, operation

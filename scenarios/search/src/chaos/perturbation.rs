@@ -23,6 +23,8 @@ pub(crate) struct Perturbation {
     /// The guarantee that replaces the link layer.
     pub(crate) links_guarantee: Option<AssumedGuarantee>,
     pub(crate) workload: WorkloadChange,
+    /// Whether the walk checks only safety, and so ends the run.
+    pub(crate) is_only_for_safety: bool,
     /// The nodes that get each of their single requests again, with another payload.
     pub(crate) repeats_requests_to: Vec<u32>,
 }
@@ -40,11 +42,6 @@ impl Perturbation {
     /// Returns whether the run needs longer deadlines than the scenario has.
     pub(crate) const fn is_relaxed(&self) -> bool {
         self.walk.is_some() || self.workload.is_some()
-    }
-
-    /// Returns whether the run is a short walk, which ends with its last step.
-    pub(crate) fn is_short_walk(&self) -> bool {
-        self.walk.is_some_and(|walk| walk.is_even)
     }
 
     fn apply_to_workload(&self, base: &Scenario, workload: &mut Vec<WorkloadEntry>) {
@@ -72,7 +69,7 @@ impl Perturbation {
         scenario.links = self.links_guarantee.map_or(base.links, LinkSpec::Assumed);
         scenario.environment.interleaving.clone_from(&base.interleaving);
         if let walk @ Some(_) = self.walk {
-            let ends_run = self.is_short_walk()
+            let ends_run = self.is_only_for_safety
                 || !base.expect.iter().any(|it| it.is_enabled() && it.deadline().is_some());
             scenario.environment.interleaving =
                 Some(Interleaving { walk, ends_run, ..Interleaving::default() });

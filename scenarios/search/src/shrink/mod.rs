@@ -6,6 +6,7 @@
 //! shrunk in turn.
 
 mod constraints;
+mod edits;
 mod losses;
 mod minimized;
 mod pin;
