@@ -8,9 +8,6 @@ use format::Scenario;
 use kernel::time::SimDuration;
 use run::Run;
 
-use crate::Trial;
-use crate::chaos::walk::OPENING_RUNS;
-
 const MICROSECOND: u64 = 1_000;
 const MILLISECOND: u64 = 1_000 * MICROSECOND;
 const SECOND: u64 = 1_000 * MILLISECOND;
@@ -20,9 +17,6 @@ pub const PROGRAM_RUNS_MIN: u64 = 50;
 
 /// Maximum number of runs of a default search.
 const RUNS_MAX: u64 = 200_000;
-
-/// The factor of the cost of a failed run, which is repeated to find the faults that it needs.
-const FAILURE_FACTOR: u64 = 3;
 
 /// The budget of one kind of nodes and the costs of its work, in nanoseconds of a typical core.
 #[derive(Clone, Copy, Default)]
@@ -78,13 +72,13 @@ impl Costs {
     pub(super) const BLACK_BOX: Costs =
         Costs { budget: 120 * SECOND, node: 300 * MILLISECOND, ..Costs::PROGRAM };
 
-    /// Returns the number of runs that use up the budget, with two significant digits, if `runs`
-    /// runs have cost `work`.
+    /// Returns the number of runs that use up the budget, if `runs` runs have cost `work`.
     pub(super) fn affordable_runs(self, runs: u64, work: u64) -> u64 {
         self.rounded(self.budget * runs / work.max(1))
     }
 
-    fn rounded(self, runs: u64) -> u64 {
+    /// Returns a number of runs within the limits, with two significant digits.
+    pub(super) fn rounded(self, runs: u64) -> u64 {
         let count = runs.clamp(self.runs_min, RUNS_MAX);
         let unit = 10_u64.pow(count.ilog10() - 1);
         count / unit * unit
@@ -104,77 +98,5 @@ impl Costs {
             (self.second / 1_000).saturating_mul(duration.as_nanos() / MILLISECOND),
         ];
         parts.into_iter().fold(0, u64::saturating_add)
-    }
-}
-
-/// The number of some runs, and their estimated cost.
-#[derive(Clone, Copy, Default)]
-struct Tally {
-    runs: u64,
-    work: u64,
-}
-
-impl Tally {
-    const fn add(&mut self, cost: u64) {
-        self.runs += 1;
-        self.work = self.work.saturating_add(cost);
-    }
-
-    fn mean(self) -> u64 {
-        (self.work / self.runs.max(1)).max(1)
-    }
-}
-
-/// The cost of the first runs of a search.
-pub(super) struct Estimate<'s> {
-    scenario: &'s Scenario,
-    costs: Costs,
-    all: Tally,
-    /// The runs other than short walks, which become rare after the start of the search.
-    long: Tally,
-    failed_runs: u64,
-    has_runaway: bool,
-}
-
-impl<'s> Estimate<'s> {
-    pub(super) fn new(scenario: &'s Scenario, costs: Costs) -> Estimate<'s> {
-        let none = Tally::default();
-        Estimate { scenario, costs, all: none, long: none, failed_runs: 0, has_runaway: false }
-    }
-
-    pub(super) fn add(&mut self, trial: &Trial) {
-        let simulation = self.costs.of_run(self.scenario, trial.events, trial.duration);
-        let mut cost = simulation.saturating_add(self.costs.trial);
-        if !trial.failures.is_empty() {
-            self.failed_runs += 1;
-            self.has_runaway |= trial.is_cut_short;
-            cost = cost.saturating_mul(FAILURE_FACTOR);
-        }
-        self.all.add(cost);
-        if !trial.is_short {
-            self.long.add(cost);
-        }
-    }
-
-    pub(super) const fn has_failure(&self) -> bool {
-        self.failed_runs > 0
-    }
-
-    /// Returns whether further runs would use too much of the budget on one core. Eight runs have one
-    /// of each kind.
-    pub(super) const fn is_complete(&self) -> bool {
-        self.all.work > self.costs.budget / if self.all.runs < 8 { 4 } else { 20 }
-    }
-
-    /// Returns the number of runs that use up the budget.
-    pub(super) fn affordable_runs(&self) -> u64 {
-        let Estimate { costs, all, long, .. } = *self;
-        // Further runs would mostly repeat the same expensive failure.
-        if self.has_runaway && 2 * self.failed_runs > all.runs {
-            return costs.runs_min.max(all.runs);
-        }
-        let opening = (costs.budget / all.mean()).min(OPENING_RUNS);
-        let later = (costs.budget - opening * all.mean()) / long.mean().max(all.mean());
-        costs.rounded(opening + later).max(all.runs)
     }
 }

@@ -11,7 +11,7 @@ use super::early_end::EarlyEnd;
 use super::runner::{Checks, Combination, RUNS_PER_COMBINATION, RunKind, Search};
 use super::seeds::SearchSeeds;
 use super::shrink::ProgressCallback;
-use super::trial::Trial;
+use super::trial::{Trial, is_goal};
 
 /// One run of a search.
 #[derive(Clone, Copy)]
@@ -109,10 +109,12 @@ impl Worker {
         let settling = early_end.map(|rule| rule.settling(&search, checks));
         replications.set_settling(settling.unwrap_or_default());
         let mut run = search.run_within_fault_model(&mut replications, options);
-        // A failure is repeated and saved as a run that goes to its end.
-        if run.settled.at.is_some()
-            && search.results(&run, checks).any(AssertionResult::is_violation)
-        {
+        // A failure or a doubt is repeated and saved as a run that goes to its end.
+        let needs_whole_run = |result: &AssertionResult| {
+            result.is_violation()
+                || checks == Checks::All && !result.is_as_expected() && !is_goal(result)
+        };
+        if run.settled.at.is_some() && search.results(&run, checks).any(needs_whole_run) {
             replications.set_settling(Settling::Ignored);
             run = search.run_within_fault_model(&mut replications, options);
         }

@@ -9,8 +9,8 @@ use kernel::time::SimDuration;
 use run::{RunOptions, evaluate};
 use serde::{Deserialize, Serialize};
 
-use super::budget::Estimate;
 use super::early_end::EarlyEnd;
+use super::estimate::Estimate;
 use super::execute::{Task, run_each};
 use super::first_run::FirstRun;
 use super::late_end::end_before_costly_repair;

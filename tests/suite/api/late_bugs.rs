@@ -197,11 +197,13 @@ fn a_bug_after_a_long_quiet_time_is_found() {
 #[test]
 fn runs_end_early_unless_the_scenario_needs_their_whole_time() {
     let settled_runs = |stop| {
-        let report = check("expiry: 50, reports: false", stop, 0, 80);
+        let report = check("expiry: 50, reports: false", stop, 0, 160);
         assert!(report.failures.is_empty(), "{report}");
         report.searches[0].report.settled_runs
     };
     assert!(settled_runs("") >= 15);
     assert!(settled_runs("stop: (at: 20s),") >= 15);
     assert_eq!(settled_runs("stop: (at: 20s, when: Never),"), 0);
+    let slow_messages = "network: (latency: Uniform(2s, 3s)), stop: (at: 5s),";
+    assert_eq!(settled_runs(slow_messages), 0);
 }

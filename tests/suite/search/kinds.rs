@@ -7,7 +7,7 @@ use std::mem::discriminant;
 use builtin::builtin_registry;
 use engine::sim::{Bridge, Interleaving, RandomWalk};
 use engine::trace::{TraceEvent, TraceEventKind};
-use format::{FaultKind, RequestInterval, RequestSchedule, Scenario, Sources};
+use format::{FaultKind, RequestSchedule, Scenario, Sources};
 use kernel::id::NodeId;
 use kernel::time::SimDuration;
 use rand::{RngExt, SeedableRng};
@@ -172,41 +172,36 @@ fn another_workload_keeps_single_requests_and_the_stated_end() {
     assert_eq!(Vec::from_iter(seen), [(1, false), (2, false), (2, true), (3, false), (3, true)]);
 }
 
-/// Progress can depend on the entry that ends last, such as a flush.
+/// Progress can depend on one operation following another, as a flush follows the writes.
 #[test]
-fn a_run_that_checks_liveness_keeps_the_last_entry_last() {
+fn a_run_that_checks_liveness_keeps_a_workload_of_several_operations() {
     let rng = &mut ChaCha8Rng::seed_from_u64(1);
-    let last_request = |entry: &format::WorkloadEntry| match entry.schedule {
-        RequestSchedule::Repeated {
-            every: RequestInterval::Period(every), from, count, ..
-        } => from.saturating_add(every.saturating_mul(count.unwrap() - 1)),
-        RequestSchedule::Once { at } => at,
-        RequestSchedule::Repeated { .. } => unreachable!(),
-    };
     let mut resized = 0;
-    for _ in 0..30 {
-        let mut entry = |payload| {
-            let at = rng.random_range(0..3) * rng.random_range(1..200);
-            let series = format!(
-                "every: {}ms, count: {},",
-                rng.random_range(1..50),
-                rng.random_range(2..12)
-            );
-            let series = if rng.random_ratio(1, 4) { String::new() } else { series };
-            format!(r#"(at: {at}ms, {series} node: 0, do: Multicast("{payload}"))"#)
+    for _ in 0..20 {
+        let mut entry = |operation| {
+            let millis = rng.random_range(1..50);
+            let schedule = match rng.random_range(0..4) {
+                0 => format!("at: {millis}ms"),
+                1 => format!("every: {millis}ms, until: 100ms"),
+                2 => format!(r#"rate: "{millis}0/s", count: 6"#),
+                _ => format!("every: {millis}ms, count: 6"),
+            };
+            format!("({schedule}, node: 0, do: {operation})")
         };
         let base = scenario(&format!(
-            r#"(name: "s", nodes: 2, protocol: BestEffortMulticast, links: Assumed(Reliable),
-            chaos: (except: [Pauses]), expect: ["always no_creation", "eventually validity within 1s"],
+            r#"(name: "s", nodes: 3, protocol: Raft, chaos: (except: [Pauses]), stop: (at: 1s),
+            expect: ["always log_agreement", "eventually no_lost_command within 1s"],
             workload: [{}, {}])"#,
-            entry("a"),
-            entry("b")
+            entry(r#"Append("a")"#),
+            entry("Compact")
         ));
-        let order =
-            |run: &Scenario| last_request(&run.workload[0]).cmp(&last_request(&run.workload[1]));
-        for run in searched_runs(&base, 40).iter().filter(|run| run.expect.len() == 2) {
-            assert_eq!(order(run), order(&base), "{}", run.text());
-            resized += usize::from(run.workload[0].schedule != base.workload[0].schedule);
+        let schedules = |run: &Scenario| {
+            Vec::from_iter(run.workload.iter().map(|entry| entry.schedule.clone()))
+        };
+        for run in searched_runs(&base, 20).iter().filter(|run| schedules(run) != schedules(&base))
+        {
+            assert_eq!(run.expect.len(), 1, "{}", run.text());
+            resized += 1;
         }
     }
     assert!(resized > 20, "{resized}");

@@ -6,6 +6,7 @@
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
+use core::hash::{Hash, Hasher};
 
 use kernel::canonical::digest;
 use kernel::id::NodeId;
@@ -25,11 +26,17 @@ pub(super) struct MessageTable<P> {
 
 /// The sender and the payload of a message. The hash of the payload comes first in their order, so
 /// that a lookup compares only one payload.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Message<P> {
     hash: u64,
     pub(super) origin: NodeId,
     pub(super) payload: P,
+}
+
+impl<P: Hash> Hash for Message<P> {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        (self.origin, &self.payload).hash(state);
+    }
 }
 
 impl<P: Payload> Message<P> {

@@ -87,7 +87,7 @@ fn parse_conditions(f: &mut Fields<'_>, nodes: NodeKind) -> StopConditions {
     let at = time().or(default.at);
     let when = STOP_CONDITIONS.choice().or(default.when);
     let doc = "Condition for stopping early. A run is quiescent when no messages, timers or \
-        scheduled events are pending.";
+        scheduled events are pending. Most runs of `check` then also end once they have settled.";
     let at = f.field(
         "at",
         at,

@@ -5,8 +5,9 @@
 
 use engine::sim::{AnyRunner, Breakpoint};
 use kernel::time::{SimDuration, SimTime};
+use registry::metrics::OPEN_OPERATIONS;
 
-use super::continuation::has_open_operation;
+use crate::metrics::{has_open, split_tables};
 
 /// The quiet period is at least this long, and at least this multiple of the longest timer.
 const QUIET_PERIOD_MIN: SimDuration = SimDuration::from_secs(1);
@@ -93,10 +94,11 @@ fn earliest_end(runner: &AnyRunner<'_>, patience: Patience) -> SimTime {
 }
 
 fn has_work(runner: &mut AnyRunner<'_>, now: SimTime) -> bool {
-    if runner.has_due_input() || runner.has_one_shot_timer() {
+    if runner.has_due_input() || !runner.has_only_repeating_timers() {
         return true;
     }
     let end = runner.end_at(now);
     let checkers = runner.checkers();
-    has_open_operation(checkers.measure(&end)) || checkers.has_pending_deadline(&end)
+    let (_, tables) = split_tables(checkers.measure(&end));
+    has_open(&tables, |name| name == OPEN_OPERATIONS) || checkers.has_pending_deadline(&end)
 }

@@ -8,6 +8,7 @@ use engine::sim::RandomWalk;
 use format::{Assertion, AssertionKind, FaultDuration, FaultFamily, FaultKind, Scenario};
 use kernel::time::SimDuration;
 
+use crate::failed_run::operations;
 use crate::policy::Policy;
 
 /// Returns whether an assertion must hold with any timing, and with any number of requests.
@@ -22,6 +23,11 @@ pub(crate) fn is_safety(scenario: &Scenario, assertion: &Assertion) -> bool {
 /// Returns whether an assertion is enabled and has a deadline.
 pub(crate) fn is_liveness(assertion: &Assertion) -> bool {
     assertion.is_enabled() && assertion.deadline().is_some()
+}
+
+/// Returns whether progress may need all requests in their order, as a flush must follow the writes.
+pub(super) fn progress_needs_workload(scenario: &Scenario) -> bool {
+    scenario.expect.iter().any(is_liveness) && operations(scenario).len() > 1
 }
 
 /// Returns whether a search of the scenario can have relaxed runs.

@@ -7,7 +7,7 @@ use rand::seq::IndexedRandom;
 use rand_chacha::ChaCha8Rng;
 use run::percentile;
 
-use super::relaxed::{has_relaxed_runs, is_safety};
+use super::relaxed::{has_relaxed_runs, is_safety, progress_needs_workload};
 
 /// The percentages of the timed runs whose workload has another size, and another mix.
 const RESIZED_PERCENT: u32 = 15;
@@ -24,8 +24,7 @@ const SIZES: [WorkloadSize; 4] =
 pub(crate) struct Workloads {
     /// The sizes that change some entry.
     sizes: Vec<WorkloadSize>,
-    /// Those of them with which the entries end in another order.
-    reordering: Vec<WorkloadSize>,
+    progress_needs_workload: bool,
     /// The positions of the entries that a run can omit.
     optional: Vec<usize>,
     entries: usize,
@@ -55,11 +54,13 @@ impl Workloads {
     pub(crate) fn new(scenario: &Scenario) -> Option<Workloads> {
         let workload = &scenario.workload;
         let stated = schedules(scenario);
+        let has_safety = scenario.expect.iter().any(|assertion| is_safety(scenario, assertion));
+        let progress_needs_workload = progress_needs_workload(scenario);
+        if progress_needs_workload && !has_safety {
+            return None;
+        }
         let sizes =
             Vec::from_iter(SIZES.into_iter().filter(|size| size.resize(scenario) != stated));
-        let mut reordering = sizes.clone();
-        reordering.retain(|size| !keeps_order(&stated, &size.resize(scenario)));
-        let has_safety = scenario.expect.iter().any(|assertion| is_safety(scenario, assertion));
         let is_optional = |position: &usize| {
             let is_repeated =
                 matches!(workload[*position].schedule, RequestSchedule::Repeated { .. });
@@ -67,7 +68,12 @@ impl Workloads {
         };
         let optional = Vec::from_iter((0..workload.len()).filter(is_optional));
         let is_possible = has_relaxed_runs(scenario) && !(sizes.is_empty() && optional.is_empty());
-        is_possible.then_some(Workloads { sizes, reordering, optional, entries: workload.len() })
+        is_possible.then_some(Workloads {
+            sizes,
+            progress_needs_workload,
+            optional,
+            entries: workload.len(),
+        })
     }
 
     /// Generates the change of a run, unless it keeps the workload.
@@ -75,7 +81,7 @@ impl Workloads {
         let choice = rng.random_range(0..100);
         if choice < RESIZED_PERCENT {
             let size = *self.sizes.choose(rng)?;
-            let excuses_progress = self.reordering.contains(&size);
+            let excuses_progress = self.progress_needs_workload;
             return Some(WorkloadChange {
                 size: Some(size),
                 omitted: Vec::new(),
@@ -154,14 +160,6 @@ const fn start(schedule: &RequestSchedule) -> SimDuration {
     match schedule {
         RequestSchedule::Once { at } | RequestSchedule::Repeated { from: at, .. } => *at,
     }
-}
-
-/// Returns whether each entry still ends before those that it has ended before. Entries that have
-/// ended together must still do so.
-fn keeps_order(stated: &[RequestSchedule], resized: &[RequestSchedule]) -> bool {
-    let mut ends = Vec::from_iter(stated.iter().map(end).zip(resized.iter().map(end)));
-    ends.sort();
-    ends.array_windows().all(|[first, second]| first.0.cmp(&second.0) == first.1.cmp(&second.1))
 }
 
 impl WorkloadChange {

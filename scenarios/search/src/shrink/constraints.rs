@@ -15,7 +15,7 @@ use crate::failure::Failure;
 use crate::policy::Policy;
 
 /// The conditions that a candidate must meet in addition to reproducing the failure.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct Constraints {
     /// Whether messages and timers may be late: either the protocol guarantees the property
     /// regardless of timing, or the original scenario already has an interleaving.

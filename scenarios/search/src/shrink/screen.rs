@@ -95,32 +95,43 @@ impl Shrinker<'_> {
                 return Some(position);
             }
         }
+        if positions.is_empty() {
+            return None;
+        }
         let failure = &self.failure.clone();
+        let constraints = &self.constraints.clone();
         let Range { start, end } = positions;
         let new_worker = || {
             let mut screen = Screen::default();
             move |index| {
                 let position = start + usize::try_from(index).unwrap_or_default();
                 let (scenario, interleaving) = candidate(position);
-                (position, scenario, screen.run((scenario, interleaving), failure))
+                let is_allowed = constraints.allow_upgrades(scenario);
+                (
+                    position,
+                    scenario,
+                    is_allowed.then(|| screen.run((scenario, interleaving), failure)),
+                )
             }
         };
         let mut found = None;
-        if start < end {
-            run_in_order(
-                (end - start) as u64,
-                self.jobs,
-                new_worker,
-                |(position, scenario, screened)| {
-                    if self.should_stop() || !self.may_run(scenario) {
-                        return ControlFlow::Break(());
-                    }
+        run_in_order(
+            (end - start) as u64,
+            self.jobs,
+            new_worker,
+            |(position, scenario, screened)| {
+                if self.should_stop() {
+                    return ControlFlow::Break(());
+                }
+                if self.may_run(scenario)
+                    && let Some(screened) = screened
+                {
                     self.charge(screened.cost);
                     found = screened.has_failure.then_some(position);
-                    if found.is_some() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
-                },
-            );
-        }
+                }
+                if found.is_some() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+            },
+        );
         found
     }
 }

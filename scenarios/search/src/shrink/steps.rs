@@ -22,7 +22,7 @@ use super::losses::{Losses, without_random_loss};
 use super::requests::expand_workload;
 use super::{NODES_MAX, Shrinker};
 use crate::fault_class::remaining_needs;
-use crate::steps::{record, run_without_explanations, written};
+use crate::steps::{record, run_without_explanations, with_taken_steps, written};
 
 /// The stop time of a run that ends with its last step.
 const UNLIMITED: SimDuration = SimDuration::from_secs(1_000_000_000);
@@ -126,7 +126,6 @@ impl Shrinker<'_> {
         }
         let needs = self.failure.needs.clone();
         let listed = self.convert(current, losses).and_then(|mut listed| {
-            self.simplify(&mut listed);
             self.walk_instead(&mut listed);
             self.reduce_steps(&mut listed, usize::MAX);
             self.try_walks(&mut listed);
@@ -291,7 +290,7 @@ impl Shrinker<'_> {
     }
 
     /// Removes the frames of links, the times and the exact choices, which takes one run each.
-    fn simplify(&mut self, listed: &mut Listed) {
+    pub(super) fn simplify(&mut self, listed: &mut Listed) {
         self.assume_links(listed);
         self.try_edit(listed, Test::SameNeeds, |all| all.iter_mut().for_each(|it| it.at = None));
         self.try_edit(listed, Test::SameNeeds, |all| all.retain(|it| !it.is_plain_loopback()));
@@ -494,11 +493,18 @@ impl Shrinker<'_> {
             scenario.environment.stop.at =
                 SimDuration::from_nanos((end + 1).next_multiple_of(100_000_000));
         }
+        let may_skip_restarts = !scenario.faults.is_empty() && !is_timed(&exact);
         let units = [1_000_000, 1_000, 1];
         let candidates = [plain, exact].map(|steps| units.map(|unit| rounded(&steps, unit)));
         candidates.into_iter().flatten().find_map(|steps| {
             let interleaving = Interleaving { steps, ..Interleaving::default() };
             let parsed = scenario.edited(|it| it.interleaving = Some(interleaving)).ok()?;
+            // A fault that stays can restart a node before the step that would.
+            let parsed = if may_skip_restarts {
+                with_taken_steps(&parsed, &self.failure).unwrap_or(parsed)
+            } else {
+                parsed
+            };
             self.runs += 1;
             let run = run_without_explanations(&parsed, false);
             let is_exact = run.interleaving.skipped.is_empty() && self.failure.occurs_in(&run);

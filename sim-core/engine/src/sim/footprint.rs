@@ -65,6 +65,18 @@ impl Hasher for Footprint {
         }
     }
 
+    fn write_u8(&mut self, _: u8) {
+        self.other_bytes += 1;
+    }
+
+    fn write_u32(&mut self, _: u32) {
+        self.other_bytes += 4;
+    }
+
+    fn write_u64(&mut self, _: u64) {
+        self.other_bytes += 8;
+    }
+
     fn write_usize(&mut self, _: usize) {
         self.other_bytes += 8;
     }

@@ -14,6 +14,8 @@ pub(super) const PERIODIC_STREAK: u8 = 20;
 /// The same for a timer that reaches its streak only in the continuation. Such a timer is slow, so
 /// more evidence costs few events.
 const SLOW_PERIODIC_STREAK: u8 = 250;
+/// The streak from which timers with different names repeat, as the sleeps of a loop do.
+const LOOP_STREAK: u8 = 5;
 /// Maximum number of one-shot timers that are awaited in a row. Periodic work can arm a new one in
 /// each period.
 const GENERATIONS_MAX: u8 = 20;
@@ -33,10 +35,16 @@ impl AnyEngine<'_> {
             || self.faults.has_endless_series()
     }
 
-    /// Returns whether the protocol has armed a timer that does not repeat.
+    /// Returns whether the protocol has armed timers, and all of them repeat.
     #[doc(hidden)]
     #[must_use]
-    pub fn has_one_shot_timer(&self) -> bool {
+    pub fn has_only_repeating_timers(&self) -> bool {
+        let mut timers = self.timers.protocol_timers().peekable();
+        timers.peek().is_some()
+            && timers.all(|(_, timer)| timer.is_repeated || timer.streak >= LOOP_STREAK)
+    }
+
+    fn has_one_shot_timer(&self) -> bool {
         self.has_timer(EventId::MAX, |timer| !timer.is_repeated)
     }
 
