@@ -41,6 +41,7 @@ enum Request {
 
 #[payload]
 enum Output {
+    Placed,
     Applied(MsgId),
     Expired(MsgId),
 }
@@ -93,6 +94,7 @@ impl Node for Shop {
         let id = cx.unique_id();
         self.orders.insert(id, Entry::default());
         cx.send(cx.node_of("server"), Message::Order(id));
+        cx.respond(Request::Order, Output::Placed);
     }
 
     fn on_message(&mut self, from: NodeId, message: Message, cx: &Context<Self>) {
