@@ -283,7 +283,8 @@ impl Replications {
         self
     }
 
-    /// Sets what the next runs do once they have settled. Such runs take no snapshots of metrics.
+    /// Sets the reaction of the next runs to having settled. Any reaction disables the snapshots of
+    /// metrics.
     #[doc(hidden)]
     pub const fn set_settling(&mut self, settling: Settling) -> &mut Replications {
         self.variation.settling = settling;

@@ -36,7 +36,7 @@ impl EarlyEnd {
         })
     }
 
-    /// Returns what a run with these checks does once it has settled.
+    /// Returns whether a run with these checks ends once it has settled.
     pub(super) fn settling(&self, search: &Search<'_>, checks: Checks) -> Settling {
         let scenario = search.scenario;
         let mut evaluated =

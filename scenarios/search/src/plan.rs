@@ -213,8 +213,11 @@ impl<'p> SearchPlan<'p> {
         }
         chaos.varies_settings = faults.varies_settings;
         let end_of_work = self.early_end.and_then(|rule| rule.end_of_work);
-        let horizon = shortened_end.or(end_of_work).filter(|_| settings.after == SimDuration::ZERO);
-        self.early_chaos = horizon.map(|horizon| chaos.until(scenario, horizon));
+        if let Some(horizon) = shortened_end.or(end_of_work)
+            && settings.after == SimDuration::ZERO
+        {
+            self.early_chaos = Some(chaos.until(scenario, horizon));
+        }
         self.chaos = Some(chaos);
         // The user can repeat an assertion of the scenario to have it checked in all runs.
         let is_checked = |assertion: &Assertion| {

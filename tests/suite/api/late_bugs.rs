@@ -206,6 +206,4 @@ fn runs_end_early_unless_the_scenario_needs_their_whole_time() {
     assert!(settled_runs("") >= 15);
     assert!(settled_runs("stop: (at: 20s),") >= 15);
     assert_eq!(settled_runs("stop: (at: 20s, when: Never),"), 0);
-    let slow_messages = "network: (latency: Uniform(2s, 3s)), stop: (at: 5s),";
-    assert_eq!(settled_runs(slow_messages), 0);
 }

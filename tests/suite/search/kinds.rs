@@ -208,6 +208,24 @@ fn a_run_that_checks_liveness_keeps_a_workload_of_several_operations() {
 }
 
 #[test]
+fn no_run_settles_while_its_messages_are_slow() {
+    let sources = Sources::new();
+    let loader = scenario_loader(&sources, builtin_registry().entries());
+    let settled_runs = |protocol: &str, latency: &str| {
+        let base = scenario(&format!(
+            r#"(name: "s", nodes: 3, protocol: {protocol}, network: (latency: Uniform({latency})),
+            workload: [(at: 1ms, node: 0, do: Multicast("a"))], expect: ["always no_creation"])"#
+        ));
+        let mut plan = SearchPlan::new(loader, &base).with_faults(&RandomFaults::NONE).unwrap();
+        plan.seeds = SearchSeeds::unsharded(1, 9);
+        search(&plan, &()).report.settled_runs
+    };
+    assert_eq!(settled_runs("AntiEntropy", "1ms, 5ms"), 7);
+    assert_eq!(settled_runs("AntiEntropy", "300ms, 3s"), 0);
+    assert_eq!(settled_runs("EagerMulticast", "2s, 3s"), 0);
+}
+
+#[test]
 fn the_number_of_jobs_changes_no_minimized_failure() {
     let sources = Sources::new();
     let loader = scenario_loader(&sources, builtin_registry().entries());

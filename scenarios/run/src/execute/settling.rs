@@ -15,7 +15,7 @@ const QUIET_TIMERS: u64 = 3;
 /// The time between two polls is the silence so far, divided by this number.
 const POLL_DIVISOR: u32 = 4;
 
-/// What an execution does once it has settled.
+/// The reaction of an execution to having settled.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Settling {
     /// It does not notice.

@@ -32,7 +32,7 @@ pub struct Variation {
     pub window_boundaries: Vec<SimTime>,
     /// Whether the waits for operations and timers after the default end get few events.
     pub has_short_waits: bool,
-    /// What the execution does once it has settled.
+    /// The reaction to having settled.
     pub settling: Settling,
 }
 

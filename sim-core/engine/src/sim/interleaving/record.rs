@@ -282,7 +282,7 @@ impl<'t> Recording<'t> {
             ValueInfo::Other(kind) => (kind, None),
             ValueInfo::Tick | ValueInfo::MetricSample | ValueInfo::Unknown => ("", None),
         };
-        let digest = hash.filter(|_| self.ambiguous.contains(text)).map(short_digest);
+        let digest = if self.ambiguous.contains(text) { hash.map(short_digest) } else { None };
         // The cause is the effect that sent the message or set the timer.
         let parent = self.cause_of(event.cause);
         self.steps.push(InterleavingStep {

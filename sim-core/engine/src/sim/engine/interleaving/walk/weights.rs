@@ -10,7 +10,7 @@ use crate::sim::engine::interleaving::pending::{Pending, PendingEvent, PendingKi
 use crate::sim::interleaving::RandomWalk;
 use crate::sim::net::NetworkState;
 
-/// The divisor of the weight of a timer at a bridge, which should serve the two sides, and not compete.
+/// The divisor of a timer's weight at a bridge, which should serve the two sides, and not compete.
 const BRIDGE_TIMER_DIVISOR: u32 = 10;
 /// The candidates for the percentage of the messages of one kind that are held.
 const HELD_PERCENTS: [u32; 7] = [0, 0, 10, 30, 30, 60, 90];
