@@ -501,7 +501,7 @@ fn exploration_reports_what_it_does_not_cover() {
 fn failures_that_need_different_faults_are_separate() {
     let report = assert_command(
         &copy_inputs(),
-        "check two-bugs-one-report.ron --seeds 30 --keep-going",
+        "check two-bugs-one-report.ron --seeds 100 --keep-going",
         1,
         "triggered by a restart\n",
     );
