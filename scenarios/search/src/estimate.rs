@@ -32,16 +32,23 @@ pub(super) struct Estimate<'s> {
     scenario: &'s Scenario,
     costs: Costs,
     all: Tally,
-    /// The runs other than short walks, which become rare after the start of the search.
-    long: Tally,
+    short_walks: Tally,
+    long_walks: Tally,
     failed_runs: u64,
     has_runaway: bool,
 }
 
 impl<'s> Estimate<'s> {
     pub(super) fn new(scenario: &'s Scenario, costs: Costs) -> Estimate<'s> {
-        let none = Tally::default();
-        Estimate { scenario, costs, all: none, long: none, failed_runs: 0, has_runaway: false }
+        Estimate {
+            scenario,
+            costs,
+            all: Tally::default(),
+            short_walks: Tally::default(),
+            long_walks: Tally::default(),
+            failed_runs: 0,
+            has_runaway: false,
+        }
     }
 
     pub(super) fn add(&mut self, trial: &Trial) {
@@ -53,8 +60,10 @@ impl<'s> Estimate<'s> {
             cost = cost.saturating_mul(FAILURE_FACTOR);
         }
         self.all.add(cost);
-        if !trial.is_short {
-            self.long.add(cost);
+        match trial.walk {
+            Some(walk) if walk.is_even => self.short_walks.add(cost),
+            Some(_) => self.long_walks.add(cost),
+            None => (),
         }
     }
 
@@ -70,13 +79,21 @@ impl<'s> Estimate<'s> {
 
     /// Returns the number of runs that use up the budget.
     pub(super) fn affordable_runs(&self) -> u64 {
-        let Estimate { costs, all, long, .. } = *self;
+        let Estimate { costs, all, .. } = *self;
         // Further runs would mostly repeat the same expensive failure.
         if self.has_runaway && 2 * self.failed_runs > all.runs {
             return costs.runs_min.max(all.runs);
         }
         let opening = (costs.budget / all.mean()).min(OPENING_RUNS);
-        let later = (costs.budget - opening * all.mean()) / long.mean().max(all.mean());
+        let later = (costs.budget - opening * all.mean()) / self.later_mean();
         costs.rounded(opening + later).max(all.runs)
+    }
+
+    /// Returns the mean cost of a run after the opening, when long walks replace most short ones.
+    fn later_mean(&self) -> u64 {
+        let Estimate { all, short_walks, long_walks, .. } = *self;
+        let added = long_walks.mean().saturating_sub(short_walks.mean());
+        let work = all.work.saturating_add(added.saturating_mul(short_walks.runs));
+        Tally { runs: all.runs, work }.mean()
     }
 }

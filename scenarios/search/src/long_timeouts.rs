@@ -6,7 +6,7 @@
 use format::{FaultKind, Scenario};
 use kernel::time::SimDuration;
 use registry::marks::{LONG_TIMEOUT, SHORT_TIMEOUT_MAX, TIMEOUT_MAX};
-use run::{AssertionStatus, CheckSelection, Replications, Run, RunOptions};
+use run::{AssertionResult, AssertionStatus, CheckSelection, Replications, Run, RunOptions};
 
 use crate::failure::Failure;
 
@@ -31,8 +31,19 @@ pub(super) fn added_wait(
     } else if run.marks.contains_key("link_retransmitted") && delays(scenario) > delays(original) {
         Some(SHORT_TIMEOUT_MAX)
     } else {
-        None
+        added_backoff(original, scenario.seed, run)
     }
+}
+
+/// Returns the longest timeout of an assumed TCP connection, if the run with the same seed and no
+/// random faults has none that is as long. Its backoff outlasts a partition by up to two minutes.
+fn added_backoff(original: &Scenario, seed: u64, run: &Run) -> Option<SimDuration> {
+    let timeout = run.longest_resend_timeout;
+    if timeout == SimDuration::ZERO {
+        return None;
+    }
+    let undisturbed = Replications::checking(original.with_seed(seed)?, CheckSelection::NONE).run();
+    (undisturbed.longest_resend_timeout < timeout).then_some(timeout)
 }
 
 /// Returns whether `failure` is a missed deadline that is met after a further `wait`. `event_limit`
@@ -56,6 +67,12 @@ pub(super) fn is_due_to_long_timeouts(
     }
     let selection = CheckSelection::only([failure.property.as_str()]);
     let run = Replications::checking(patient, selection).run_with(&RunOptions::default());
-    let mut results = run.assertions.iter().filter(|it| it.subject == failure.property);
-    results.all(|it| it.status == AssertionStatus::Held)
+    let mut results = run.assertions.iter().filter(|result| result.subject == failure.property);
+    if run.longest_resend_timeout == SimDuration::ZERO || run.stop_reason.is_cut_short() {
+        return results.all(|result| result.status == AssertionStatus::Held);
+    }
+    // A retransmission can trigger the next fault, and so on beyond any end of the run.
+    !results.any(AssertionResult::is_violation)
+        || run.longest_resend_timeout > wait
+            && is_due_to_long_timeouts(scenario, failure, run.longest_resend_timeout, event_limit)
 }

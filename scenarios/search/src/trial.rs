@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use engine::sim::StopReason;
+use engine::sim::{RandomWalk, StopReason};
 use format::{Assertion, AssertionClass, Scenario};
 use kernel::time::{SimDuration, SimTime};
 use run::report::NoteCounts;
@@ -31,8 +31,8 @@ pub struct Trial {
     pub duration: SimDuration,
     /// Whether the run had longer deadlines or none. It can fail, but is never inconclusive.
     pub is_relaxed: bool,
-    /// Whether the run was a short walk.
-    pub is_short: bool,
+    /// The walk of the run, if it had one.
+    pub walk: Option<RandomWalk>,
     /// Whether the run ended once it had settled, or before the late end of a fault.
     pub is_settled: bool,
     /// Whether the search added faults to the run.
@@ -130,11 +130,7 @@ impl Trial {
             is_cut_short: run.stop_reason.is_cut_short(),
             duration: SimDuration::from_nanos(run.metrics.virtual_time_ns),
             is_relaxed: checks != Checks::All || kind == RunKind::Shortened,
-            is_short: scenario
-                .interleaving
-                .iter()
-                .flat_map(|steps| steps.walk)
-                .any(|walk| walk.is_even),
+            walk: scenario.interleaving.as_ref().and_then(|interleaving| interleaving.walk),
             is_settled: ends_early,
             has_stated_fault: has_stated_fault(scenario, run),
             failures: Failure::from_results(run, results.iter().copied()),

@@ -306,3 +306,24 @@ fn a_long_timeout_that_random_faults_caused_misses_no_deadline(runs: u64) {
 }
 
 in_both_tiers!(a_long_timeout_that_random_faults_caused_misses_no_deadline, 50, 15_000);
+
+fn the_backoff_of_calls_misses_no_deadline(runs: u64) {
+    let sources = Sources::new();
+    for (count, deadline) in [(13, 20), (30, 1), (4, 5)] {
+        let text = format!(
+            r#"(name: "s", services: {{"api": (on: {{"get": [Cpu(1ms)]}})}},
+            network: (latency: Uniform(1ms, 5ms)), expect: ["eventually quiescent within {deadline}s"],
+            workload: [(every: 1ms, count: {count}, do: Call("api.get"))])"#
+        );
+        let scenario = parse(builtin_registry(), &text);
+        let chaos = Chaos::for_families(&scenario, &[FaultFamily::Partitions], None);
+        let loader = scenario_loader(&sources, builtin_registry().entries());
+        let search = Search { loader, scenario: &scenario, chaos: Some(&chaos) };
+        search.run(&SearchSeeds::unsharded(1, runs), 2, &never_cancel, &mut |trial| {
+            assert_eq!(trial.failures, [], "seed {} of {text}", trial.seed);
+            never_cancel()
+        });
+    }
+}
+
+in_both_tiers!(the_backoff_of_calls_misses_no_deadline, 100, 5_000);

@@ -139,6 +139,7 @@ impl DistributedRun {
             outages: Vec::new(),
             has_workload_ended: self.parts.iter().all(|it| it.has_workload_ended),
             has_stalled_links: self.parts.iter().any(|it| it.has_stalled_links),
+            longest_resend_timeout: SimDuration::ZERO,
             first_suspension: None,
             in_flight: 0,
             gauges: last.gauges,

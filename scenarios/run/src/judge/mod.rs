@@ -71,6 +71,9 @@ pub struct Run {
     /// Whether the run ended idle while links were retransmitting to unreachable peers, or has
     /// suspended such retransmissions.
     pub has_stalled_links: bool,
+    /// The longest time that a lost call waited for its retransmission by an assumed TCP connection.
+    #[doc(hidden)]
+    pub longest_resend_timeout: SimDuration,
     /// The most frequent step at the end of a run that reached an event limit.
     #[doc(hidden)]
     pub repeated_step: Option<RepeatedStep>,
@@ -262,6 +265,7 @@ pub(super) fn judge(scenario: &Scenario, execution: Execution) -> Run {
         settled,
         repeated_step,
         has_stalled_links: outcome.has_stalled_links,
+        longest_resend_timeout: outcome.longest_resend_timeout,
         faults: fault_notes::fault_reports(scenario, &outcome),
         too_many_faulty: fault_tolerance::too_many_faulty(scenario, &assumptions, &outcome),
         excess_crashes: fault_tolerance::excess_crashes(&assumptions, &outcome, &unavailable_nodes),

@@ -451,6 +451,8 @@ pub struct SimOutcome {
     /// Whether the run ended idle while links were retransmitting to peers that they can never
     /// reach, or has suspended such retransmissions.
     pub has_stalled_links: bool,
+    /// The longest time that a lost call waited for its retransmission by an assumed TCP connection.
+    pub longest_resend_timeout: SimDuration,
     /// The time from which the counters omit suspended retransmissions.
     pub first_suspension: Option<SimTime>,
     /// Whether the nodes have received every request that a longer run would issue.

@@ -48,8 +48,7 @@ impl AnyEngine<'_> {
             retry: retry + 1,
             cause: EventCause { event: self.event_log.last_event(), depth },
         };
-        let due = self.scheduler.now().after(timeout);
-        self.net.resends.push(due, resend);
+        let due = self.net.resends.push(self.scheduler.now(), timeout, resend);
         self.scheduler.push(due, sender, ScheduledEvent::Resend);
     }
 

@@ -35,20 +35,28 @@ pub(crate) struct Resend {
 
 /// The waiting messages, in the order of their scheduled events.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Resends(BTreeMap<(SimTime, u64), Resend>);
+pub(crate) struct Resends {
+    waiting: BTreeMap<(SimTime, u64), Resend>,
+    /// The longest timeout so far.
+    pub(crate) longest_timeout: SimDuration,
+}
 
 impl Resends {
-    pub(crate) fn push(&mut self, due: SimTime, resend: Resend) {
-        self.0.insert((due, resend.cause.event.number()), resend);
+    /// Adds a message that waits from `now` on, and returns the time at which it is due.
+    pub(crate) fn push(&mut self, now: SimTime, timeout: SimDuration, resend: Resend) -> SimTime {
+        let due = now.after(timeout);
+        self.waiting.insert((due, resend.cause.event.number()), resend);
+        self.longest_timeout = self.longest_timeout.max(timeout);
+        due
     }
 
     /// Removes the message that is due first.
     pub(crate) fn pop(&mut self) -> Option<Resend> {
-        self.0.pop_first().map(|(_, resend)| resend)
+        self.waiting.pop_first().map(|(_, resend)| resend)
     }
 
     pub(crate) fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.waiting.is_empty()
     }
 }
 
