@@ -11,6 +11,7 @@ use std::fmt;
 // These are dependencies only for their features.
 #[cfg(feature = "udp")]
 use chacha20 as _;
+use kernel::spelling::Spelling;
 use once_cell as _;
 use ron::Options;
 use ron::extensions::Extensions;
@@ -25,8 +26,8 @@ pub use kernel;
 pub use macros::stormglass_payload as payload;
 pub use registry::{LinkGuarantee, LinkRequirement, Registry};
 #[doc(hidden)]
-// The code that the macros generate refers to these crates.
-pub use {derive_more, serde};
+// The code that the macros generate refers to these.
+pub use {derive_more, macros::PayloadDebug, serde};
 
 /// Imports for a module that implements a protocol.
 pub mod prelude {
@@ -204,7 +205,13 @@ pub mod testing {
 /// # Errors
 /// Fails if the value cannot be serialized or the formatter fails.
 #[doc(hidden)]
-pub fn in_ron(value: &impl serde::Serialize, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+pub fn in_ron(
+    value: &(impl serde::Serialize + fmt::Debug),
+    f: &mut fmt::Formatter<'_>,
+) -> fmt::Result {
+    if Spelling::current() != Spelling::Stored {
+        return write!(f, "{value:?}");
+    }
     let line = PrettyConfig::new().depth_limit(0).struct_names(true);
     let options = Options::default().with_default_extension(Extensions::UNWRAP_NEWTYPES);
     let text = options.to_string_pretty(value, line).map_err(|_| fmt::Error)?;

@@ -235,6 +235,7 @@ pub fn save(
     if let (Some(planned), Some(own)) = (&mut planned, &own) {
         planned.scenario.inherit_permit(own);
     }
+    planned.iter_mut().for_each(|planned| minimized.annotate(&mut planned.scenario));
     let mut files = vec![("minimized", path.clone())];
     files.extend(original.map(|_| ("test", original_path(&file).display().to_string())));
     SavedScenario { path, files, text, write_result, sources, planned }
@@ -256,7 +257,9 @@ pub fn describe_minimized(
     let Some(dir) = dir else {
         let ScenarioLoader { path, trust, registry, .. } = loader;
         let mut sources = loader.sources.clone();
-        let planned = PlannedRun::from_text(&mut sources, path, minimized.text(), trust, registry);
+        let mut planned =
+            PlannedRun::from_text(&mut sources, path, minimized.text(), trust, registry);
+        planned.iter_mut().for_each(|planned| minimized.annotate(&mut planned.scenario));
         describe(&minimized.text(), &sources, planned);
         return Ok(None);
     };

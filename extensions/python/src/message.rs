@@ -17,7 +17,7 @@ use crate::value::{Fields, Value, hash_field_shapes, write_arguments};
 ///
 /// The binary encoding ends with a checksum of the kind, the field names and the types. A fault
 /// that edits the encoding can therefore change only the values, as it can for a Rust type.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Message {
     pub(crate) kind: Name,
     pub(crate) fields: Fields,
@@ -53,6 +53,12 @@ impl<'de> Deserialize<'de> for Message {
             return Err(D::Error::custom("the shape of the message has changed"));
         }
         Ok(Message { kind: Name::intern(kind.as_str())?, fields })
+    }
+}
+
+impl fmt::Debug for Message {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{self}")
     }
 }
 

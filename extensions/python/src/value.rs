@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 use kernel::canonical::{StableHasher, digest};
+use kernel::spelling::note_part;
 use kernel::text::Text;
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize};
@@ -247,6 +248,14 @@ pub fn write_arguments(f: &mut fmt::Formatter<'_>, fields: &[(Text, Value)]) -> 
 impl fmt::Display for Value {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let item = |f: &mut fmt::Formatter<'_>, it: &Value| write!(f, "{it}");
+        match self {
+            Value::Int(_) | Value::Long { .. } => note_part("int", self),
+            Value::Str(_) => note_part(std::any::type_name::<String>(), self),
+            Value::Bytes(_) => note_part("bytes", self),
+            Value::Tuple(_) => note_part("tuple", self),
+            Value::Record(..) => note_part("object", self),
+            _ => (),
+        }
         match self {
             Value::None => f.write_str("None"),
             Value::Bool(flag) => f.write_str(if *flag { "True" } else { "False" }),

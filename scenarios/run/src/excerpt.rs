@@ -5,6 +5,7 @@ use std::ops::ControlFlow;
 
 use engine::trace::{StringId, Trace, TraceEvent, TraceSink};
 use format::Scenario;
+use kernel::spelling::Spelling;
 use kernel::time::SimTime;
 
 use super::execute::cluster::RecordingOptions;
@@ -19,7 +20,12 @@ use super::playback::{Capture, Playback};
 pub fn excerpt(scenario: &Scenario, center: SimTime, length: usize) -> Playback {
     let mut sink =
         WindowSink { center, length, window: VecDeque::new(), outline: Vec::new(), last: None };
-    let recording = RecordingOptions { details: true, is_typed: false, limit: usize::MAX };
+    let recording = RecordingOptions {
+        details: true,
+        is_typed: false,
+        spelling: Spelling::Named,
+        limit: usize::MAX,
+    };
     let probes = Probes { trace: Some((recording, Some(&mut sink))), ..Probes::default() };
     let fingerprint = execute(scenario, &Variation::replay(scenario), probes).outcome.fingerprint;
     let window = [sink.window.front(), sink.window.back()]

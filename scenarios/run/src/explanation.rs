@@ -1,5 +1,7 @@
 //! The explanation of a failure, as a report stores it.
 
+use std::fmt;
+
 use derive_more::Display;
 use kernel::time::{SimTime, format_instant};
 use serde::{Deserialize, Serialize};
@@ -27,7 +29,7 @@ pub struct Explanation {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub late_event: Option<u64>,
     /// The differences between the initial and the final states of the nodes that a missing result
-    /// depends on, by the step that last changed them.
+    /// depends on, by the step that last changed them, and the timers of those nodes.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub stuck_state: Vec<NodeLine>,
     /// The time of that state, in nanoseconds.
@@ -85,6 +87,19 @@ pub struct Excerpt {
     pub rows: Vec<Row>,
     /// The number of rows that are steps, but not faults.
     pub shown_steps: usize,
+    /// The steps that have no row because they are about other keys than those of the violation.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub omitted: Option<OtherKeys>,
+}
+
+/// The steps about other keys than those of a violation.
+#[derive(Clone, Debug, Display, PartialEq, Serialize, Deserialize)]
+#[display("{steps} about other keys than {}", keys.join(", "))]
+pub struct OtherKeys {
+    /// Their number.
+    pub steps: usize,
+    /// The keys of the violation.
+    pub keys: Vec<String>,
 }
 
 /// One step of the protocol, or a point in time that matters to the failure.
@@ -133,13 +148,27 @@ pub enum RowKind {
 }
 
 /// A fault that a note cites.
-#[derive(Clone, Debug, Display, PartialEq, Serialize, Deserialize)]
-#[display("{id}{}", line.map(|line| format!(" (line {line})")).unwrap_or_default())]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct CitedFault {
     /// The path in the scenario, such as `faults[0]` or `network.loss`.
     pub id: String,
     /// The line in the scenario file. Only a report has it.
     pub line: Option<usize>,
+    /// The crashes of an interleaving without which its steps do not fail, such as `n0 crashes`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub crashes: Vec<String>,
+}
+
+impl fmt::Display for CitedFault {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let line = self.line.map(|line| format!("line {line}"));
+        let crashes =
+            (!self.crashes.is_empty()).then(|| format!("in which {}", self.crashes.join(" and ")));
+        match Vec::from_iter(line.into_iter().chain(crashes)).join(", ").as_str() {
+            "" => f.write_str(&self.id),
+            details => write!(f, "{} ({details})", self.id),
+        }
+    }
 }
 
 /// A fact about a failure that no single step shows.

@@ -36,6 +36,7 @@ use engine::sim::{SimOutcome, StopReason};
 use engine::trace::{Trace, TraceSink};
 use format::{Scenario, TraceLevel as Level};
 use kernel::protocol_spec::Terminal;
+use kernel::spelling::Spelling;
 
 use execute::cluster::RecordingOptions;
 use execute::{Execution, Executor, Probes, RECORDED_FULL_MAX, RECORDED_MAX, execute};
@@ -98,6 +99,9 @@ pub struct RunOptions {
     pub time_series: bool,
     /// Also records the kinds and hashes of the values in the trace.
     pub record_types: bool,
+    /// The spelling of the values in the trace.
+    #[doc(hidden)]
+    pub spelling: Spelling,
     /// Attributes the time of [`Replications`] to their checkers.
     pub profile: Option<Arc<CheckerProfile>>,
     /// Shows the prints of third-party code, and lets it start a debugger. It applies only to the
@@ -133,7 +137,9 @@ pub fn evaluate_into(scenario: &Scenario, options: RunOptions, sink: &mut dyn Tr
     // A run that cannot be repeated is recorded in memory, so that its violations can be explained.
     let run = evaluate(scenario, options);
     if let Some(mut trace) = run.trace.clone() {
-        trace.truncate_summaries();
+        if !sink.needs_whole_values() {
+            trace.truncate_summaries();
+        }
         trace.write_to(sink);
     }
     run
@@ -177,7 +183,6 @@ pub fn explain_real_run(
         run.trace = replay(limit).or(run.trace.take());
     }
     diagnose::explain(scenario, run, false);
-    run.trace.iter_mut().for_each(Trace::truncate_summaries);
 }
 
 /// Returns the encoded request of a scenario from [`Scenario::with_only_request`].
@@ -222,6 +227,7 @@ impl RunOptions {
         Some(RecordingOptions {
             details,
             is_typed: self.record_types || !Policy::of(scenario).can_repeat,
+            spelling: self.spelling,
             limit: if is_unlimited { usize::MAX } else { limit },
         })
     }

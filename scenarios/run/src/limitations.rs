@@ -10,12 +10,34 @@ use kernel::id::NodeId;
 use kernel::time::SimTime;
 
 use super::plan;
+use crate::report::Note;
 
-/// Returns one message for each feature of the scenario that a real-time run does not support.
+/// Returns one note for each feature of the scenario that a real-time run ignores or changes.
 ///
 /// `separate_processes` specifies whether each node runs in a separate OS process.
 #[must_use]
-pub fn real_time_limitations(scenario: &Scenario, separate_processes: bool) -> Vec<String> {
+pub fn real_time_limitations(scenario: &Scenario, separate_processes: bool) -> Vec<Note> {
+    let faults = plan::plan_faults(scenario).list;
+    let ignored = ignored_features(scenario, &faults, separate_processes).into_iter();
+    let mut changed = Vec::new();
+    if scenario.network.mtu.is_some() {
+        changed.push(
+            "mtu: it applies to emulated loss, but real datagrams have at most 1200B".to_owned(),
+        );
+    }
+    if separate_processes {
+        changed.extend(changed_by_processes(scenario, &faults));
+    }
+    let changed =
+        changed.into_iter().map(|limitation| Note::AppliedDifferentlyOverUdp { limitation });
+    ignored.map(|limitation| Note::NotAppliedOverUdp { limitation }).chain(changed).collect()
+}
+
+fn ignored_features(
+    scenario: &Scenario,
+    faults: &[Fault],
+    separate_processes: bool,
+) -> Vec<String> {
     let mut messages = Vec::new();
     if scenario.links.is_assumed() {
         let guarantee = scenario.links.guarantee().name();
@@ -24,17 +46,22 @@ pub fn real_time_limitations(scenario: &Scenario, separate_processes: bool) -> V
              retransmitted"
         ));
     }
-    if scenario.network.mtu.is_some() {
-        messages.push(
-            "mtu: it applies to emulated loss, but real datagrams have at most 1200B".to_owned(),
-        );
-    }
     if scenario.interleaving.is_some() {
         messages.push("interleaving: the steps are followed only in simulation".to_owned());
     }
-    if !separate_processes {
-        return messages;
+    let loses_messages = |fault: &Fault| matches!(&fault.effect, FaultEffect::Crash { loses, .. } if !loses.is_empty());
+    if separate_processes && faults.iter().any(loses_messages) {
+        messages.push(
+            "`loses`: a crash cannot take back datagrams that are on their way to another process"
+                .to_owned(),
+        );
     }
+    messages
+}
+
+/// Describes the features that separate processes apply in another way than a simulation.
+fn changed_by_processes(scenario: &Scenario, faults: &[Fault]) -> Vec<String> {
+    let mut messages = Vec::new();
     let shares_queues = scenario.topology == TopologySpec::Bus || scenario.has_detours();
     if shares_queues && scenario.network.limits_channels() {
         messages.push(
@@ -42,7 +69,6 @@ pub fn real_time_limitations(scenario: &Scenario, separate_processes: bool) -> V
                 .to_owned(),
         );
     }
-    let faults = plan::plan_faults(scenario).list;
     let mut reported: Vec<FaultNumber> = Vec::new();
     for (index, fault) in scenario.faults.iter().enumerate() {
         if fault.kind.target_mark().is_some() {
@@ -63,7 +89,7 @@ pub fn real_time_limitations(scenario: &Scenario, separate_processes: bool) -> V
             ));
         }
     }
-    for fault in &faults {
+    for fault in faults {
         if has_remote_target(fault) && !reported.contains(&fault.number) {
             reported.push(fault.number);
             messages.push(format!(
@@ -74,14 +100,7 @@ pub fn real_time_limitations(scenario: &Scenario, separate_processes: bool) -> V
     }
     let has_effect =
         |predicate: fn(&FaultEffect) -> bool| faults.iter().any(|fault| predicate(&fault.effect));
-    if has_effect(|effect| matches!(effect, FaultEffect::Crash { loses, .. } if !loses.is_empty()))
-    {
-        messages.push(
-            "`loses`: a crash cannot take back datagrams that are on their way to another process"
-                .to_owned(),
-        );
-    }
-    if has_overlapping_crashes(&faults, SimTime::ZERO.after(scenario.stop.at)) {
+    if has_overlapping_crashes(faults, SimTime::ZERO.after(scenario.stop.at)) {
         messages.push(
             "overlapping crashes, leaves or joins: a process restarts when the crash that stopped \
              it ends"

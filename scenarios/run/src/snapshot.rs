@@ -15,6 +15,7 @@ use engine::sim::StopReason;
 use engine::trace::{Trace, TraceEvent, TraceEventKind, TraceSink, format_fingerprint, text};
 use format::{Scenario, TraceLevel};
 use kernel::id::NodeId;
+use kernel::spelling::Spelling;
 use kernel::summary::summary;
 
 use crate::settle::{can_end_early, is_activity};
@@ -228,6 +229,7 @@ fn for_each_line(
         no_recording_limit: true,
         record_all: has_all,
         record_types: has_all,
+        spelling: Spelling::Stored,
         ..RunOptions::default()
     };
     let mut scenario = scenario.clone();

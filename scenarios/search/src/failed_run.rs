@@ -5,6 +5,7 @@ use std::fmt;
 use std::path::Path;
 
 use format::{Scenario, StopConditions};
+use kernel::time::SimDuration;
 use run::report::wrap;
 use run::{AssertionResult, Run};
 
@@ -33,6 +34,19 @@ pub enum RunChange {
     UntimedRequests,
     /// The deadlines are longer.
     LongerDeadlines,
+}
+
+impl RunChange {
+    /// Makes the report of a changed run name the deadlines of the user's file too.
+    pub fn note_in(self, scenario: &mut Scenario) {
+        if self == RunChange::LongerDeadlines {
+            for assertion in &mut scenario.environment.expect {
+                let stated = |checked: SimDuration| checked.as_nanos() / DEADLINE_FACTOR;
+                assertion.stated_deadline =
+                    assertion.deadline().map(stated).map(SimDuration::from_nanos);
+            }
+        }
+    }
 }
 
 impl fmt::Display for RunChange {

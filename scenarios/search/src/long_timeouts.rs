@@ -4,7 +4,7 @@
 //! a while. If the scenario's own network is fast, that wait belongs to the random fault.
 
 use format::{FaultKind, Scenario};
-use kernel::time::SimDuration;
+use kernel::time::{SimDuration, SimTime};
 use registry::marks::{LONG_TIMEOUT, SHORT_TIMEOUT_MAX, TIMEOUT_MAX};
 use run::{AssertionResult, AssertionStatus, CheckSelection, Replications, Run, RunOptions};
 
@@ -46,10 +46,10 @@ fn added_backoff(original: &Scenario, seed: u64, run: &Run) -> Option<SimDuratio
     (undisturbed.longest_resend_timeout < timeout).then_some(timeout)
 }
 
-/// Returns whether `failure` is a missed deadline that is met after a further `wait`. `event_limit`
-/// bounds that longer run.
+/// Returns whether `failure` is a missed deadline of the `failed` run that is met after a further
+/// `wait`. `event_limit` bounds that longer run.
 pub(super) fn is_due_to_long_timeouts(
-    scenario: &Scenario,
+    (scenario, failed): (&Scenario, &Run),
     failure: &Failure,
     wait: SimDuration,
     event_limit: u64,
@@ -59,7 +59,11 @@ pub(super) fn is_due_to_long_timeouts(
     }
     let mut patient = scenario.clone();
     patient.environment.stop.events = event_limit;
-    patient.environment.stop.at = scenario.stop.at.saturating_add(wait);
+    // The longest timeout can come only in the continuation.
+    let continued =
+        failed.continuation.filter(|_| failed.longest_resend_timeout > SimDuration::ZERO);
+    let end = continued.map_or(scenario.stop.at, |extent| extent.at.since(SimTime::ZERO));
+    patient.environment.stop.at = end.max(scenario.stop.at).saturating_add(wait);
     for assertion in &mut patient.environment.expect {
         if let Some(deadline) = assertion.deadline() {
             assertion.extend_deadline(deadline.saturating_add(wait));
@@ -74,5 +78,10 @@ pub(super) fn is_due_to_long_timeouts(
     // A retransmission can trigger the next fault, and so on beyond any end of the run.
     !results.any(AssertionResult::is_violation)
         || run.longest_resend_timeout > wait
-            && is_due_to_long_timeouts(scenario, failure, run.longest_resend_timeout, event_limit)
+            && is_due_to_long_timeouts(
+                (scenario, &run),
+                failure,
+                run.longest_resend_timeout,
+                event_limit,
+            )
 }

@@ -127,13 +127,13 @@ fn node_failures(scenario: &Scenario, run: &Run) -> BTreeSet<NodeFailure> {
 }
 
 /// Returns the name of the fault model if `failure` is a lack of progress after a permanent crash, and
-/// `base` neither has such a crash nor limits their number. A built-in protocol has its own limit.
+/// `base` neither has such a crash nor states its model. A built-in protocol has its own limit.
 pub(crate) fn doubted_model(base: &Scenario, failure: &Failure) -> Option<String> {
     let mut families = base.faults.iter().map(|it| it.kind.family(it.end));
     let has_own_crash = families.any(|it| it == Some(FaultFamily::Crashes));
     let is_unlimited = !base.protocol.entry.is_builtin
         && base.protocol.roles.budgets().is_empty()
-        && base.stated_fault_model.is_none_or(|it| it.max_faulty.is_none());
+        && base.stated_fault_model.is_none();
     (is_unlimited
         && !has_own_crash
         && failure.is_liveness()

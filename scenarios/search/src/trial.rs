@@ -155,7 +155,9 @@ impl Trial {
             && let Some(wait) = added_wait(search.scenario, scenario, run)
         {
             let event_limit = search.scenario.stop.events;
-            trial.failures.retain(|it| !is_due_to_long_timeouts(scenario, it, wait, event_limit));
+            trial
+                .failures
+                .retain(|it| !is_due_to_long_timeouts((scenario, run), it, wait, event_limit));
         }
         trial.add_doubts(scenario, run, &results);
         if trial.is_relaxed && !trial.has_hosting_error {

@@ -21,6 +21,8 @@ use core::fmt;
 
 use serde::{Deserialize, Serialize};
 
+use crate::spelling::{Spelling, note_part};
+
 /// The ID of a node. Nodes are numbered `0..n`, in the same way under every driver.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct NodeId(pub u32);
@@ -101,6 +103,11 @@ impl fmt::Display for NodeId {
         if *self == NodeId::ALL {
             return f.pad("all");
         }
+        if Spelling::current().has_names()
+            && let Some(name) = self.name()
+        {
+            return f.write_str(&name);
+        }
         write!(f, "n{}", self.0)
     }
 }
@@ -111,7 +118,7 @@ impl fmt::Display for NodeId {
 /// The algorithms of Cachin, Guerraoui and Rodrigues assume that messages are unique. A layer meets
 /// this assumption by attaching an ID. An ID is displayed as `2.7`, or as `2'1.7` after the
 /// origin's first restart.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(from = "WireMsgId", into = "WireMsgId")]
 pub struct MsgId {
     /// The node that first sent the message.
@@ -149,6 +156,20 @@ impl From<WireMsgId> for MsgId {
     #[expect(clippy::cast_possible_truncation, reason = "the cast selects the low half")]
     fn from(WireMsgId { origin, seq }: WireMsgId) -> Self {
         MsgId { origin, incarnation: (seq >> 32) as u32, seq: seq as u32 }
+    }
+}
+
+impl fmt::Debug for MsgId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if Spelling::current() != Spelling::Stored {
+            note_part(core::any::type_name::<MsgId>(), self);
+            return write!(f, "{self}");
+        }
+        f.debug_struct("MsgId")
+            .field("origin", &self.origin)
+            .field("incarnation", &self.incarnation)
+            .field("seq", &self.seq)
+            .finish()
     }
 }
 

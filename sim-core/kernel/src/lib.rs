@@ -37,6 +37,8 @@ pub mod roles;
 pub mod settings;
 #[doc(hidden)] // For the UDP runtime.
 pub mod shape;
+#[doc(hidden)] // For drivers, and for the code that `#[payload]` generates.
+pub mod spelling;
 pub mod stack;
 pub mod summary;
 pub mod test_harness;

@@ -17,6 +17,8 @@ use std::sync::{Arc, PoisonError, RwLock};
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
+use crate::spelling::{Spelling, note_part};
+
 /// Returns a copy of `name` that lives as long as the process, for a mark, a metric or a message
 /// kind that is known only at run time.
 ///
@@ -47,8 +49,9 @@ pub struct Text(Arc<str>);
 
 impl fmt::Debug for Text {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if self.0.ends_with('\0') {
-            // The padding can be megabytes long.
+        note_part(core::any::type_name::<Text>(), self);
+        // The padding can be megabytes long.
+        if self.0.ends_with('\0') || Spelling::current() != Spelling::Stored {
             fmt::Display::fmt(self, f)
         } else {
             fmt::Debug::fmt(&self.0, f)

@@ -6,6 +6,7 @@ mod defaults;
 mod floats;
 mod payload;
 mod settings;
+mod structure;
 
 use proc_macro::TokenStream;
 
@@ -24,7 +25,8 @@ pub fn defaults(_: TokenStream, item: TokenStream) -> TokenStream {
 ///
 /// The attribute derives `Clone`, `Debug`, `PartialEq`, `Eq`, `PartialOrd`, `Ord`, `Hash`,
 /// `Serialize` and `Deserialize`. The type may be generic. The attribute also implements `Display`,
-/// so that traces show the value in RON, the scenario file format. It accepts two options:
+/// which prints the value in RON, the scenario file format. Traces and reports print each nested
+/// payload with its own `Display` instead. The attribute accepts two options:
 ///
 /// * `#[payload(Display)]` omits the generated `Display`, so that you can implement it yourself.
 /// * `#[payload(Copy)]` also derives `Copy`, which timer IDs require.
@@ -38,6 +40,13 @@ pub fn defaults(_: TokenStream, item: TokenStream) -> TokenStream {
 #[proc_macro_attribute]
 pub fn stormglass_payload(args: TokenStream, item: TokenStream) -> TokenStream {
     payload::expand(args.into(), item.into(), Dependencies::Stormglass).into()
+}
+
+/// Implements the `Debug` of a [`macro@stormglass_payload`].
+#[doc(hidden)]
+#[proc_macro_derive(PayloadDebug, attributes(own_display))]
+pub fn derive_payload_debug(item: TokenStream) -> TokenStream {
+    syn::parse(item).map_or_else(syn::Error::into_compile_error, structure::expand).into()
 }
 
 /// The form of [`macro@stormglass_payload`] for crates that do not depend on `stormglass`, such as

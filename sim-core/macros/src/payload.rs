@@ -70,13 +70,21 @@ fn try_expand(
     } else if !has_display && dependencies == Dependencies::Stormglass {
         ron_display = Some(display_as_ron(input));
     }
+    let (debug, own_display) = match dependencies {
+        Dependencies::Direct => (quote!(Debug), None),
+        Dependencies::Stormglass => (
+            quote!(::stormglass::PayloadDebug),
+            ron_display.is_none().then(|| quote!(#[own_display])),
+        ),
+    };
     Ok(quote! {
         #float_error
         #[derive(
-            #copy Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash,
+            #copy Clone, #debug, PartialEq, Eq, PartialOrd, Ord, Hash,
             #root::serde::Serialize, #root::serde::Deserialize, #derived_display
         )]
         #serde_path
+        #own_display
         #item
         #ron_display
     })
@@ -93,7 +101,7 @@ fn has_display_attribute(input: &DeriveInput) -> bool {
 
 fn display_as_ron(mut input: DeriveInput) -> TokenStream {
     let bounds = &mut input.generics.make_where_clause().predicates;
-    bounds.push(parse_quote!(Self: ::stormglass::serde::Serialize));
+    bounds.push(parse_quote!(Self: ::stormglass::serde::Serialize + ::core::fmt::Debug));
     let (impl_generics, type_generics, where_clause) = input.generics.split_for_impl();
     let name = &input.ident;
     quote! {

@@ -194,6 +194,9 @@ fn repeats(listed: &Scenario, original: &Run) -> Result<(), String> {
     // The steps pass through their syntax, so that only their texts identify the messages.
     let mut listed = listed.edited(|_| ()).map_err(|it| it.to_string())?;
     listed.environment.interleaving.iter_mut().for_each(|it| it.ends_run = true);
+    // The original can have waited for its faults beyond the default end.
+    let end = kernel::time::SimDuration::from_nanos(original.metrics.virtual_time_ns);
+    listed.environment.stop.at = listed.stop.at.max(end);
     let repeated = record(&listed);
     takes_every_step(&listed, &repeated)?;
     let repeated = outputs(trace(&repeated));

@@ -63,6 +63,8 @@ export interface RunNote {
 /** An assertion and its result. */
 export interface AssertionResult {
   expect: string;
+  /** The same with the deadline of the user's file first, if a search checked a longer one. */
+  stated?: string;
   kind: string;
   name: string;
   number: string;
@@ -106,7 +108,7 @@ export interface Explanation {
   critical_path: string[];
   /** The ID of the event in which the message arrives whose delay explains the failure. */
   late_event?: number;
-  /** The differences between the initial and the final states of the stuck nodes. */
+  /** The differences between the initial and the final states of the stuck nodes, and their timers. */
   stuck_state?: NodeLine[];
   stuck_at_ns?: number;
   /** The lines in the logs of programs that a rerun without the causes lacks. */
@@ -126,7 +128,7 @@ export interface NodeLine {
 export interface ExplanationNote {
   kind: string;
   text: string;
-  faults?: { id: string }[];
+  faults?: { id: string; crashes?: string[] }[];
 }
 
 /** A step of the protocol, or a point in time that matters to the failure. */

@@ -199,7 +199,7 @@ function renderViolation(assertion: AssertionResult, evidence: HTMLElement[]): H
 
   const section = el("section", { class: "violation" });
   if (assertion.as_expected) section.classList.add("expected");
-  section.append(el("h2", {}, el("span", { "aria-hidden": true }, "✘ "), assertion.expect));
+  section.append(el("h2", {}, el("span", { "aria-hidden": true }, "✘ "), assertion.stated ?? assertion.expect));
   for (const claim of claims(assertion)) section.append(el("p", { class: "message" }, claim));
   section.append(...assertion.breakdown.map(renderIndented), definition, ...evidence);
   return section;
@@ -290,7 +290,8 @@ function renderFaults(run: Run): HTMLElement[] {
 
 function renderFault(run: Run, { id, description, line, fired }: Fault): HTMLElement {
   const number = run.metadata.faults.findIndex((fault) => fault.id === id);
-  const targets = formatTargets(run, number);
+  // An interleaving belongs to no node, although its steps can crash some.
+  const targets = id === "interleaving" ? "" : formatTargets(run, number);
   const item = el("li");
   if (id.startsWith("network")) item.append(el("b", {}, "The network"), " ");
   else if (targets) item.append(el("b", {}, targets), ": ");

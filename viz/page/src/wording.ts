@@ -17,7 +17,8 @@ export function describeCause(
   describeFault: (id: string) => string,
 ): string {
   if (!faults || !Object.hasOwn(CAUSE_LABELS, kind)) return text;
-  return `${CAUSE_LABELS[kind]}: ${faults.map((it) => describeFault(it.id)).join("; ")}.`;
+  const causes = faults.flatMap((fault) => fault.crashes ?? describeFault(fault.id));
+  return `${CAUSE_LABELS[kind]}: ${causes.join("; ")}.`;
 }
 
 /** Returns the text of a note of a run. */

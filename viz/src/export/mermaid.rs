@@ -122,6 +122,8 @@ mod tests {
         let trace = Trace {
             requests: Default::default(),
             values: Vec::new(),
+            parts: Default::default(),
+            whole_values: Default::default(),
             link_events: Vec::new(),
             choices: Default::default(),
             incomplete_writes: Vec::new(),

@@ -25,7 +25,7 @@ pub struct EventFilter {
     /// Only events at or after this time
     #[arg(long, value_name = "TIME", value_parser = parse_duration)]
     pub from: Option<SimDuration>,
-    /// Only lines that contain this text
+    /// Only lines that contain this text, also in the part of a value that they omit
     #[arg(long, value_name = "TEXT")]
     pub grep: Option<String>,
     /// Only the causal history of this event
@@ -45,7 +45,11 @@ impl EventFilter {
             && self.from.is_none_or(|from| time_ns >= from.as_nanos())
             && self.until.is_none_or(|until| time_ns <= until.as_nanos())
             && self.grep.as_ref().is_none_or(|pattern| {
-                text::line(trace, event).to_string().contains(pattern.as_str())
+                let whole = text::whole_line(trace, event);
+                whole
+                    .into_iter()
+                    .chain([text::line(trace, event).to_string()])
+                    .any(|line| line.contains(pattern.as_str()))
             })
     }
 }

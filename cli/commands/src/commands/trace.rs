@@ -8,7 +8,7 @@ use std::path::PathBuf;
 
 use clap::{Args, ValueEnum};
 use engine::trace::clocks::{LamportTimestamp, LogicalTimestamp, VectorTimestamp, timestamps};
-use engine::trace::{Trace, TraceEvent, causes};
+use engine::trace::{Trace, TraceEvent, causes, text};
 use frontend::console::{Console, sanitize};
 use frontend::error::Error;
 use frontend::exit::Exit;
@@ -18,7 +18,7 @@ use run::storage::trace::TraceHeader;
 
 use crate::args::event_filter::EventFilter;
 use crate::build_id::note_if_other_build;
-use crate::output::event::format_event;
+use crate::output::event::style_line;
 use crate::saved::directory::inspect_scenario;
 use crate::saved::trace::{load_trace, missing_event, stream_trace};
 
@@ -75,9 +75,7 @@ fn print_streaming(out: Console, args: &TraceArgs) -> Result<(), Error> {
         out,
         trace_file,
         &args.filter,
-        |lines, chunk, trace_event| {
-            write_event_line(lines, out, args.numbers, None, chunk, trace_event)
-        },
+        |lines, chunk, trace_event| write_event_line(lines, out, args, None, chunk, trace_event),
         |lines| {
             out.print(lines);
             Ok(())
@@ -138,19 +136,23 @@ fn header_line(header: &TraceHeader) -> String {
 fn write_event_line(
     output: &mut String,
     out: Console,
-    show_numbers: bool,
+    args: &TraceArgs,
     time: Option<&str>,
     trace: &Trace,
     trace_event: &TraceEvent,
 ) {
     // Writing to a String cannot fail.
-    if show_numbers {
+    if args.numbers || args.filter.why.is_some() {
         let _ = write!(output, "{:>6} ", trace_event.id);
     }
     if let Some(time) = time {
         let _ = write!(output, "{time} ");
     }
-    output.push_str(&format_event(out, trace, trace_event));
+    let mut line = text::line(trace, trace_event).to_string();
+    if args.filter.grep.as_ref().is_some_and(|pattern| !line.contains(pattern.as_str())) {
+        line = text::whole_line(trace, trace_event).unwrap_or(line);
+    }
+    output.push_str(&style_line(out, trace_event, &line));
     output.push('\n');
 }
 
@@ -173,7 +175,6 @@ fn print_events(
     selected: &[&TraceEvent],
 ) {
     let mut output = header_line(header);
-    let show_numbers = args.numbers || args.filter.why.is_some();
     let times = args.clocks.map(|clocks| match clocks {
         ClockKind::Vector => format_timestamps::<VectorTimestamp>(trace, selected),
         ClockKind::Lamport => format_timestamps::<LamportTimestamp>(trace, selected),
@@ -181,7 +182,7 @@ fn print_events(
     let width = times.iter().flatten().map(String::len).max().unwrap_or(0);
     for (index, trace_event) in selected.iter().enumerate() {
         let time = times.as_ref().map(|times| format!("{:<width$}", times[index]));
-        write_event_line(&mut output, out, show_numbers, time.as_deref(), trace, trace_event);
+        write_event_line(&mut output, out, args, time.as_deref(), trace, trace_event);
     }
     if args.filter.why.is_none() {
         output.push_str(&unrecorded_line(trace.unrecorded_events));

@@ -5,7 +5,11 @@ use frontend::console::{Console, Style, sanitize};
 
 /// Formats one event in the color of its kind.
 pub fn format_event(out: Console, trace: &Trace, trace_event: &TraceEvent) -> String {
-    let line = text::line(trace, trace_event).to_string();
+    style_line(out, trace_event, &text::line(trace, trace_event).to_string())
+}
+
+/// Gives the line of an event the color of its kind.
+pub fn style_line(out: Console, trace_event: &TraceEvent, line: &str) -> String {
     let line = sanitize(line.trim_end());
     let style = match trace_event.kind {
         TraceEventKind::Send { .. } => Style::Sent,

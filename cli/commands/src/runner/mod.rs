@@ -104,6 +104,8 @@ impl RunnerArgs {
 fn run_options(args: &RunnerArgs) -> RunOptions {
     RunOptions {
         check_determinism: args.twice,
+        // The trace is then in memory, where only a typed one has long values.
+        record_types: args.twice,
         strict: args.strict,
         is_interrupted: Some(interrupt::is_requested),
         ..RunOptions::default()

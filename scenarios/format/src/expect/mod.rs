@@ -54,6 +54,8 @@ pub struct Assertion {
     pub skip_reason: Option<&'static str>,
     /// The place in which the user stated the assertion.
     pub origin: AssertionOrigin,
+    /// The deadline in the user's file, if this is the copy that a search checked with a longer one.
+    pub stated_deadline: Option<SimDuration>,
 }
 
 /// The place in which an assertion was stated.
@@ -88,10 +90,26 @@ impl Assertion {
         {
             *within = deadline;
             let claim = format!("eventually {property} within {deadline}");
-            self.text = match self.text.split_once(':') {
-                Some((scope, _)) => format!("{scope}: {claim}"),
-                None => claim,
-            };
+            self.text = self.with_scope(claim);
+        }
+    }
+
+    /// Returns the text with the [stated deadline](Assertion::stated_deadline) first, if there is one.
+    #[must_use]
+    pub fn stated_text(&self) -> Option<String> {
+        let AssertionKind::Eventually { property, within } = &self.kind else { return None };
+        let stated = self.stated_deadline?;
+        Some(
+            self.with_scope(format!(
+                "eventually {property} within {stated}, checked with {within}"
+            )),
+        )
+    }
+
+    fn with_scope(&self, claim: String) -> String {
+        match self.text.split_once(':') {
+            Some((scope, _)) => format!("{scope}: {claim}"),
+            None => claim,
         }
     }
 }

@@ -50,6 +50,7 @@ pub(crate) fn parse_assertion(
         };
         return Some(Assertion {
             skip_reason: None,
+            stated_deadline: None,
             span: raw.span,
             text: text.trim().to_owned(),
             kind,
@@ -128,6 +129,7 @@ pub(crate) fn parse_assertion(
         scope,
         condition: condition?,
         skip_reason: None,
+        stated_deadline: None,
         origin,
     })
 }

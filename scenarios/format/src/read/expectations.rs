@@ -49,6 +49,7 @@ pub(super) fn add_implied_assertion(
     if expect.iter().all(|it| it.kind != kind) {
         expect.push(Assertion {
             skip_reason: None,
+            stated_deadline: None,
             span: f.span_if_present("protocol").unwrap_or(f.opening_span),
             text: format!("always {property}"),
             kind,

@@ -128,7 +128,7 @@ pub(super) fn find(trials: &mut Trials<'_>, run: &Run, target: Target) -> Option
     for cause in run.faults.iter().filter(|it| causes.contains(it)) {
         let rest = Vec::from_iter(all.iter().copied().filter(|it| it.number != cause.number));
         let result = if is_minimal { rerun_with(&rest) } else { None };
-        removals.push((CitedFault { id: cause.id.clone(), line: None }, result));
+        removals.push((CitedFault { id: cause.id.clone(), ..CitedFault::default() }, result));
     }
     let faults = causes.iter().map(|it| it.number).collect();
     Some(Causes { faults, notes: describe(scenario, &removals) })

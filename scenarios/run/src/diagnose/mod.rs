@@ -11,7 +11,7 @@ use engine::trace::{Trace, TraceEvent, text};
 use format::Scenario;
 
 use super::execute::cluster::RecordingOptions;
-use super::execute::{Probes, RECORDED_FULL_MAX, Variation, execute};
+use super::execute::{FULL_RECORDING, Probes, Variation, execute};
 use super::judge::{Run, RunDivergence};
 use crate::policy::Policy;
 
@@ -41,7 +41,7 @@ pub const fn is_slow_to_diagnose(scenario: &Scenario, run: &Run) -> bool {
 /// Executes a scenario twice with a full trace, and returns the first divergence, if any.
 #[must_use]
 pub fn locate_divergence(scenario: &Scenario) -> Option<RunDivergence> {
-    let recording = RecordingOptions { details: true, is_typed: false, limit: RECORDED_FULL_MAX };
+    let recording = RecordingOptions { is_typed: false, ..FULL_RECORDING };
     let first = trial(scenario, &Variation::default(), Probes::recording(recording));
     find_divergence(scenario, Some(recording), &first)
 }

@@ -14,6 +14,9 @@ use crate::{AssertionResult, AssertionStatus, Run};
 pub struct AssertionReport {
     /// The text of the assertion.
     pub expect: String,
+    /// The same with the deadline of the user's file first, if a search checked a longer one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stated: Option<String>,
     /// The class of the assertion.
     pub kind: AssertionClass,
     /// The property, mark or metric that the assertion refers to.
@@ -118,12 +121,18 @@ pub struct WaitReport {
 }
 
 impl AssertionReport {
-    pub(super) fn new(sources: &Sources, run: &Run, result: &AssertionResult) -> AssertionReport {
+    pub(super) fn new(
+        sources: &Sources,
+        run: &Run,
+        result: &AssertionResult,
+        stated: Option<String>,
+    ) -> AssertionReport {
         let extreme = result.slowest.or(result.peak);
         let extreme = extreme.map(|(_, end)| Violation::new(end, &[], result.detail.clone()));
         let violation = result.violation.as_ref().or(extreme.as_ref());
         AssertionReport {
             expect: result.text.clone(),
+            stated,
             kind: result.class,
             name: result.subject.clone(),
             number: result.label.to_owned(),

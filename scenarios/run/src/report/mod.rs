@@ -4,6 +4,8 @@
 mod assertion;
 mod collect_notes;
 mod end_notes;
+mod evidence;
+mod layout;
 mod metrics;
 mod note;
 mod note_counts;
@@ -27,12 +29,12 @@ use crate::{AssertionStatus, Run, Verdict};
 pub use assertion::{
     AssertionReport, ObligationCounts, OpenTriggerReport, ViolationReport, WaitReport,
 };
+pub(crate) use evidence::evidence_lines;
+pub use layout::{Emphasis, WIDTH, wrap};
 pub use metrics::{MessageFate, MetricsReport, RateWindow};
 pub use note::{Level, Note, NoteCount};
 pub use note_counts::NoteCounts;
-pub use text::{
-    Emphasis, Form, Parts, TextOptions, WIDTH, format_divergent_events, format_note, wrap,
-};
+pub use text::{Form, Parts, TextOptions, format_divergent_events, format_note};
 pub use udp::{DatagramCounts, Latencies, SimulatedRun, UdpReport};
 pub use versions::{NodeVersion, VersionReport, VersionSettings};
 
@@ -259,7 +261,11 @@ impl RunReport {
             };
             ((*name).to_owned(), summary)
         });
-        let assertions = run.assertions.iter();
+        let mut enabled = scenario.expect.iter().filter(|assertion| assertion.is_enabled());
+        let assertions = run.assertions.iter().map(|result| {
+            let stated = enabled.next().and_then(format::Assertion::stated_text);
+            AssertionReport::new(sources, run, result, stated)
+        });
         RunReport {
             scenario: name.to_owned(),
             variant: variant.map(str::to_owned),
@@ -276,7 +282,7 @@ impl RunReport {
             stop_reason: stop_reason_keyword(run.stop_reason).to_owned(),
             continued_until_ns: run.continuation.map(|it| it.at.as_nanos()),
             fingerprint: format_fingerprint(run.fingerprint),
-            assertions: assertions.map(|it| AssertionReport::new(sources, run, it)).collect(),
+            assertions: assertions.collect(),
             skipped: skipped.collect(),
             panic: panic_report(scenario, run),
             divergence: run.divergence.as_ref().map(|divergence| DivergenceReport {

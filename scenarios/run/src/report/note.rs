@@ -215,6 +215,8 @@ pub enum Note {
     Settled { at_ns: u64, stop_ns: u64 },
     #[display("not applied over UDP: {limitation}")]
     NotAppliedOverUdp { limitation: String },
+    #[display("applied differently over UDP: {limitation}")]
+    AppliedDifferentlyOverUdp { limitation: String },
     #[display("`{expect}` {real} over UDP, but {simulated} in the simulation")]
     DiffersFromSimulation { expect: String, real: AssertionStatus, simulated: AssertionStatus },
     #[display(
@@ -323,6 +325,7 @@ impl Note {
             | Note::NotReproducible
             | Note::Settled { .. }
             | Note::NotAppliedOverUdp { .. }
+            | Note::AppliedDifferentlyOverUdp { .. }
             | Note::Suspended { .. }
             | Note::LateStart { .. }
             | Note::Outage { .. }

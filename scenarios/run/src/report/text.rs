@@ -5,23 +5,19 @@ use std::time::Duration;
 
 use format::AssertionClass;
 use kernel::summary::pluralize;
-use kernel::text::sanitize;
 use kernel::time::{SimDuration, SimTime};
 use serde_json::Value;
 use textwrap::core::display_width;
-use textwrap::{Options, WordSplitter};
 
+use super::evidence::{TIME_WIDTH, format_node_lines, format_rows};
+use super::layout::{Emphasis, FIXED_SPACE, WIDTH, escaped, wrap, wrap_styled};
 use super::{AssertionReport, Latencies, Level, MessageFate, MetricsReport, PanicOrigin};
 use super::{DatagramCounts, Note, OpenTriggerReport, RunReport, UdpReport};
-use crate::explanation::{Excerpt, Explanation, ExplanationNote, NodeLine, Row, RowKind, millis};
+use crate::explanation::{Explanation, ExplanationNote, millis};
 use crate::{AssertionStatus, Verdict};
 
-/// Maximum number of columns of a line, unless it is a command or the output of a program.
-pub const WIDTH: usize = 100;
 /// Maximum width of the assertions after which the details are aligned.
 const ASSERTION_WIDTH: usize = 56;
-/// Minimum width of the column of times.
-const TIME_WIDTH: usize = 8;
 /// Maximum number of notes of one kind that the text shows.
 const EQUAL_NOTES_MAX: usize = 6;
 
@@ -44,21 +40,6 @@ pub enum Parts {
     Evidence,
     /// Only the explanation, because the rest was shown while it was being computed.
     Explanation,
-}
-
-/// The meaning of a highlighted text.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Emphasis {
-    /// The name of the scenario.
-    Title,
-    /// A pass.
-    Success,
-    /// An inconclusive result or a warning.
-    Warning,
-    /// A failure.
-    Failure,
-    /// Secondary information.
-    Faint,
 }
 
 /// The parts of a text report that depend on where it is shown.
@@ -94,33 +75,6 @@ impl Default for TextOptions<'_> {
     }
 }
 
-/// Breaks a text into lines of at most [`WIDTH`] columns, at spaces if possible. The first line
-/// starts with `prefix`, and the others with `indent`. Each line ends with a newline. Control
-/// characters and line breaks in the text are escaped.
-#[must_use]
-pub fn wrap(prefix: &str, text: &str, indent: &str) -> String {
-    wrap_styled(prefix, &escaped(text), indent)
-}
-
-fn escaped(text: &str) -> String {
-    sanitize(text, usize::MAX)
-}
-
-/// Like [`wrap`], for a text with colors, whose other parts are already escaped.
-fn wrap_styled(prefix: &str, text: &str, indent: &str) -> String {
-    let options = Options::new(WIDTH).word_splitter(WordSplitter::NoHyphenation);
-    let options = options.initial_indent(prefix).subsequent_indent(indent);
-    // A command or another piece of code stays on one line, if it fits.
-    let mut protected = String::new();
-    for (index, part) in text.split('`').enumerate() {
-        let is_code = index % 2 == 1 && display_width(part) + display_width(indent) < WIDTH - 8;
-        protected.extend((index > 0).then_some('`'));
-        protected += &if is_code { part.replace(' ', FIXED_SPACE) } else { part.to_owned() };
-    }
-    let lines = textwrap::wrap(&protected, options);
-    lines.iter().map(|line| line.replace(FIXED_SPACE, " ").trim_end().to_owned() + "\n").collect()
-}
-
 /// Returns the indented lines of a note, which start with its level.
 #[must_use]
 pub fn format_note(
@@ -135,9 +89,6 @@ pub fn format_note(
     let prefix = format!("  {label} ");
     wrap(&prefix, text, &" ".repeat(display_width(&prefix)))
 }
-
-/// A character that takes the place of a space at which a line must not break.
-const FIXED_SPACE: &str = "\u{a0}";
 
 impl RunReport {
     /// Returns the text of the report, which ends with the verdict.
@@ -373,7 +324,7 @@ impl Text<'_> {
     /// States a violated assertion and its claim.
     fn violation(&self, assertion: &AssertionReport) -> String {
         let emphasis = if assertion.as_expected { Emphasis::Success } else { Emphasis::Failure };
-        let mut title = assertion.expect.clone();
+        let mut title = assertion.stated.as_ref().unwrap_or(&assertion.expect).clone();
         title.extend(assertion.line.map(|line| format!(" (line {line})")));
         title.extend(assertion.as_expected.then_some(", as expected"));
         let mut text = wrap(&format!("{} ", self.emphasize(emphasis, "✘")), &title, "  ");
@@ -413,13 +364,12 @@ impl Text<'_> {
             Form::Short => &explanation.short,
             Form::Long => &explanation.long,
         };
-        let mut evidence = self.rows(excerpt);
+        let mut evidence = format_rows(excerpt, self.options.emphasize);
         for line in &explanation.critical_path {
             let indent = " ".repeat(2 + line.len() - line.trim_start().len());
             evidence += &wrap(&indent, line.trim_start(), &format!("{indent}    "));
         }
-        let title = explanation.stuck_state_title()
-            + ": each changed field, at the last step that changed it";
+        let title = explanation.stuck_state_title() + ": the changed fields and the timers";
         evidence += &format_node_lines(&title, &explanation.stuck_state);
         let title = "log lines that the run without the needed faults lacks";
         evidence += &format_node_lines(title, &explanation.new_log_lines);
@@ -432,74 +382,22 @@ impl Text<'_> {
         let notes = explanation.notes.iter().map(|note| self.note(Level::Note, &describe(note)));
         let mut notes = String::from_iter(notes);
         if excerpt.shown_steps < explanation.total_steps {
-            let shown =
+            let mut shown =
                 format!("{} of {} steps shown", excerpt.shown_steps, explanation.total_steps);
+            shown.extend(excerpt.omitted.iter().map(|omitted| format!(", without {omitted}")));
+            let line = self.note(Level::Note, &shown);
+            let line = line.trim_end();
             let has_more = excerpt.shown_steps < explanation.long.shown_steps;
             notes += &match self.options.explain_command {
                 Some(command) if has_more => {
                     let more = format!("`{command}` shows more");
-                    let fits = display_width(&format!("  note: {shown}; {more}")) <= WIDTH;
-                    format!("  note: {shown};{}{more}\n", if fits { " " } else { "\n        " })
+                    let fits = display_width(&format!("{line}; {more}")) <= WIDTH;
+                    format!("{line};{}{more}\n", if fits { " " } else { "\n        " })
                 }
-                _ => format!("  note: {shown}\n"),
+                _ => format!("{line}\n"),
             };
         }
         [evidence, notes]
-    }
-
-    fn rows(&self, excerpt: &Excerpt) -> String {
-        let rows = &excerpt.rows;
-        let Some(last) = rows.iter().map(|it| it.at_ns).max() else { return String::new() };
-        let time_width = millis(SimTime::from_nanos(last)).len().max(TIME_WIDTH);
-        let node_width = rows.iter().filter_map(|it| it.node.as_deref()).map(display_width).max();
-        let widths = [time_width, node_width.unwrap_or(0)];
-        let heading = format!("  {:>time_width$}\n", "ms");
-        rows.iter().fold(heading, |text, row| text + &self.row(row, widths))
-    }
-
-    fn row(&self, row: &Row, [time_width, node_width]: [usize; 2]) -> String {
-        let time = match row.kind {
-            RowKind::Repeating(count) => format!("×{count}"),
-            _ => millis(SimTime::from_nanos(row.at_ns)),
-        };
-        let sign = match (&row.label, row.kind) {
-            (Some(_), _) => self.emphasize(Emphasis::Failure, ">"),
-            (_, RowKind::Fault) => self.emphasize(Emphasis::Warning, "!"),
-            _ => " ".to_owned(),
-        };
-        let prefix = match row.kind {
-            RowKind::Deadline | RowKind::End => format!("{sign} {time:>time_width$}  ── "),
-            _ => {
-                let node = row.node.as_deref().unwrap_or_default();
-                format!("{sign} {time:>time_width$}  {node:<node_width$}  ")
-            }
-        };
-        let indent = " ".repeat(display_width(&prefix) + 2);
-        let continuation = format!("{indent}  ");
-        let mut effects = row.effects.iter();
-        // A step of a black box shows no input.
-        let first = if row.text.is_empty() { effects.next() } else { None };
-        let mut text = wrap(&prefix, first.unwrap_or(&row.text), &indent);
-        let mut separator = if first.is_some() { "; " } else { " → " };
-        for effect in effects {
-            let effect = &escaped(effect);
-            let line = text.lines().last().unwrap_or_default();
-            if display_width(line) + display_width(separator) + display_width(effect) <= WIDTH {
-                text.pop();
-                text += &format!("{separator}{effect}\n");
-            } else {
-                text += &wrap(&format!("{indent}→ "), effect, &continuation);
-            }
-            separator = "; ";
-        }
-        for note in &row.notes {
-            text += &wrap(&format!("{indent}· "), note, &continuation);
-        }
-        if let Some(label) = &row.label {
-            let prefix = format!("{indent}{} ", self.emphasize(Emphasis::Failure, "^"));
-            text += &wrap(&prefix, label, &continuation);
-        }
-        text
     }
 
     /// Tabulates the real and the simulated metrics.
@@ -565,39 +463,4 @@ pub fn format_divergent_events(events: &[Option<String>; 2]) -> String {
         text += &wrap(label, event, &" ".repeat(label.len()));
     }
     text
-}
-
-fn format_node_lines(title: &str, lines: &[NodeLine]) -> String {
-    let Some(width) = lines.iter().map(|it| display_width(&it.node)).max() else {
-        return String::new();
-    };
-    let mut text = format!("\n  {title}:\n");
-    for NodeLine { at_ns, node, text: line } in lines {
-        let start = format!("{:>10}  {node:width$}  ", millis(SimTime::from_nanos(*at_ns)));
-        let indent = " ".repeat(display_width(&start));
-        text += &wrap(&start, line, &format!("{indent}  "));
-    }
-    text
-}
-
-#[cfg(test)]
-mod tests {
-    use proptest::prelude::*;
-
-    use super::*;
-
-    proptest! {
-        #[test]
-        fn wrapping_keeps_the_text_within_the_width(text in "( {0,2}[aé✘`]{1,130}){0,6}") {
-            let wrapped = wrap("  ", &text, "    ");
-            prop_assert!(wrapped.lines().all(|line| line.chars().count() <= WIDTH));
-            prop_assert_eq!(wrapped.replace([' ', '\n'], ""), text.replace(' ', ""));
-        }
-
-        #[test]
-        fn wrapping_keeps_a_command_on_one_line(before in "([a-z]{1,9} ){0,40}") {
-            let wrapped = wrap("", &format!("{before}`check --shrink latest` helps"), "  ");
-            prop_assert!(wrapped.contains("`check --shrink latest`"));
-        }
-    }
 }

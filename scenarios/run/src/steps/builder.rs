@@ -12,7 +12,8 @@ use links::Retransmit;
 use registry::marks;
 
 use super::{
-    Action, Effect, Message, Payload, Receipt, Segment, Step, Steps, kind_of, latest_twin,
+    Action, Effect, Message, Payload, Receipt, Segment, Step, Steps, TimerChange, kind_of,
+    latest_twin,
 };
 use crate::policy::Policy;
 
@@ -196,6 +197,7 @@ impl<'a> Builder<'a, '_> {
             cause: None,
             receipts: Vec::new(),
             effects: Vec::new(),
+            timers: Vec::new(),
             is_background: input.is_none(),
             is_interrupted: false,
         }
@@ -215,7 +217,7 @@ impl<'a> Builder<'a, '_> {
         let mut handler = Handler { step, ..Handler::default() };
         for number in self.link_events.get(&id).cloned().unwrap_or_default() {
             match &self.steps.trace.link_events[number].2 {
-                LinkEvent::Sent(receivers, LinkMessage { text, digest }) => {
+                LinkEvent::Sent(receivers, LinkMessage { text, digest, .. }) => {
                     let first = self.steps.messages.len();
                     for to in receivers {
                         self.new_message(step, *to, text, digest.kind, digest.hash);
@@ -349,7 +351,9 @@ impl<'a> Builder<'a, '_> {
     fn receive(&mut self, input: &TraceEvent, carried: &[usize]) -> Vec<Receipt<'a>> {
         let mut receipts = Vec::new();
         for event in self.reported(input) {
-            let LinkEvent::Received(from, LinkMessage { text, digest }) = event else { continue };
+            let LinkEvent::Received(from, LinkMessage { text, digest, .. }) = event else {
+                continue;
+            };
             let messages = &self.steps.messages;
             let equal = carried.iter().copied().filter(|it| messages[*it].hash == digest.hash);
             let buffered = || {
@@ -427,6 +431,12 @@ impl<'a> Builder<'a, '_> {
             }
             _ => {
                 is_links = handler.has_changed_link_timer && kind == digest(&Retransmit).kind;
+                let duration = match event.kind {
+                    Kind::Arm(_, duration) => Some(duration),
+                    _ => None,
+                };
+                let change = TimerChange { text, event: event.id, duration };
+                self.steps.all[step].timers.extend((!is_links).then_some(change));
                 None
             }
         };

@@ -18,7 +18,7 @@ use kernel::driver::LinkEvent;
 use kernel::driver::Twin;
 use kernel::id::NodeId;
 use kernel::summary::first_word;
-use kernel::time::SimTime;
+use kernel::time::{SimDuration, SimTime};
 
 pub use repetition::RepeatedStep;
 
@@ -53,10 +53,20 @@ pub(crate) struct Step<'a> {
     /// The messages that the protocol received. A link can release several at once.
     pub(crate) receipts: Vec<Receipt<'a>>,
     pub(crate) effects: Vec<Effect<'a>>,
+    /// The timers of the protocol that the step armed or canceled, in order.
+    pub(crate) timers: Vec<TimerChange<'a>>,
     /// Whether the input is of no interest unless it has effects, like a tick or a link's timer.
     pub(crate) is_background: bool,
     /// Whether the node crashed before it had executed all effects.
     pub(crate) is_interrupted: bool,
+}
+
+/// The arming or the cancellation of a timer.
+pub(crate) struct TimerChange<'a> {
+    pub(crate) text: &'a str,
+    pub(crate) event: u64,
+    /// The duration, or `None` for a cancellation.
+    pub(crate) duration: Option<SimDuration>,
 }
 
 /// A message as the protocol received it.
@@ -255,6 +265,12 @@ impl<'a> Steps<'a> {
     /// Returns the step that sent the first message that `step` received.
     pub(crate) fn sending_step(&self, step: usize) -> Option<usize> {
         Some(self.messages[self.all[step].receipts.first()?.message?].step)
+    }
+
+    /// Returns the firing of a timer that is `step`, or has led to it within one round trip.
+    pub(crate) fn latest_timer(&self, step: usize) -> Option<usize> {
+        let chain = std::iter::successors(Some(step), |step| self.all[*step].cause);
+        chain.take(3).find(|step| self.all[*step].is_timer())
     }
 
     /// Returns the node of a step, and the sender of its message.

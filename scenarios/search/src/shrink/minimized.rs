@@ -65,6 +65,12 @@ impl MinimizedScenario {
         Some(header(ORIGINAL, &self.failure, &self.changes) + &text)
     }
 
+    /// Adds to a scenario that was read from [`MinimizedScenario::text`] the facts about its search
+    /// that its report names.
+    pub fn annotate(&self, scenario: &mut Scenario) {
+        self.changes.iter().for_each(|change| change.note_in(scenario));
+    }
+
     /// Returns the number of listed steps.
     #[must_use]
     pub fn steps(&self) -> usize {

@@ -9,6 +9,7 @@ mod constraints;
 mod edits;
 mod losses;
 mod minimized;
+mod numbering;
 mod pin;
 mod requests;
 mod reseed;
@@ -131,7 +132,7 @@ pub(crate) fn shrink_run(
         known,
         tested: BTreeSet::new(),
         constraints: Constraints::new(scenario, first, failure),
-        undisturbed: UndisturbedRun::of(scenario, failure, options.duration),
+        undisturbed: UndisturbedRun::of(scenario, first, failure, options.duration),
         runs: 1,
         runs_max,
         work: 0,
@@ -266,7 +267,8 @@ impl Shrinker<'_> {
         if self.constraints.policy.uses_only_timed_faults {
             self.replace_crashes_by_kills(&mut current);
         }
-        self.without_seed(&current).unwrap_or(current)
+        current = self.without_seed(&current).unwrap_or(current);
+        self.with_ordered_payloads(&current).unwrap_or(current)
     }
 
     /// Replaces each power loss by a kill, if the failure needs no lost write. `kill -9` then
@@ -472,12 +474,12 @@ impl Shrinker<'_> {
         !self.failure.is_late_in(run)
             && self.constraints.allow(scenario, run)
             && fails_for_same_reason(scenario, run, &self.failure)
-            && self.passes_undisturbed(scenario)
+            && self.passes_undisturbed(scenario, run)
     }
 
     /// Returns whether a candidate passes without its faults, or the original did not either.
-    fn passes_undisturbed(&mut self, scenario: &Scenario) -> bool {
-        self.undisturbed.as_mut().is_none_or(|it| it.passes(scenario))
+    fn passes_undisturbed(&mut self, scenario: &Scenario, run: &Run) -> bool {
+        self.undisturbed.as_mut().is_none_or(|condition| condition.passes(scenario, run))
     }
 
     /// Like [`Shrinker::is_reproduced`], for a candidate with the same steps as the current
@@ -486,7 +488,7 @@ impl Shrinker<'_> {
     fn accepts_as_equivalent(&mut self, scenario: &Scenario, run: &Run) -> bool {
         let is_accepted = self.failure.occurs_in(run)
             && self.constraints.allow(scenario, run)
-            && self.passes_undisturbed(scenario);
+            && self.passes_undisturbed(scenario, run);
         if is_accepted {
             self.failure.needs = remaining_needs(scenario, run, &self.failure);
             self.is_stopped |= self.known.contains(&self.failure);

@@ -1,7 +1,7 @@
 //! Expands the workload of a run into one job per request, so that requests can be removed
 //! individually.
 
-use engine::trace::{RequestOrigin, Trace, TraceEventKind};
+use engine::trace::{RequestOrigin, Trace, TraceEvent, TraceEventKind};
 use format::{Environment, NodeSet, RequestSchedule, Scenario};
 use kernel::summary::MAX_SUMMARY_CHARS;
 use kernel::time::SimDuration;
@@ -19,6 +19,30 @@ impl Shrinker<'_> {
         let listed = expand_workload(current, &trace, u64::MAX)?;
         (listed.workload.len() <= LISTED_MAX).then(|| self.test(current, listed))?
     }
+}
+
+/// Like [`expand_workload`] for a whole run, but a single request keeps its stated time.
+pub(super) fn issued_requests(scenario: &Scenario, trace: &Trace) -> Option<Environment> {
+    let mut environment = expand_workload(scenario, trace, u64::MAX)?;
+    let origins = requests(trace, u64::MAX).map(|(_, origin)| origin);
+    for (entry, origin) in environment.workload.iter_mut().zip(origins) {
+        if let stated @ RequestSchedule::Once { .. } =
+            &scenario.workload[origin.job as usize].schedule
+        {
+            entry.schedule = stated.clone();
+        }
+    }
+    Some(environment)
+}
+
+/// Returns the requests that the workload has issued up to the event `until`, in order.
+pub(super) fn requests(
+    trace: &Trace,
+    until: u64,
+) -> impl Iterator<Item = (&TraceEvent, RequestOrigin)> {
+    let events = trace.events.iter().take_while(move |event| event.id <= until);
+    let requests = events.filter(|event| matches!(event.kind, TraceEventKind::Request(_)));
+    requests.filter_map(|event| Some((event, *trace.requests.get(&event.id)?)))
 }
 
 /// Returns the environment with one workload entry for each request up to the event `until`.

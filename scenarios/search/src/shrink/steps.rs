@@ -165,7 +165,7 @@ impl Shrinker<'_> {
 
     /// Returns the violating event. For a missed deadline, returns the last event before the calm
     /// period in which it was missed.
-    fn last_relevant_event(&self, run: &Run) -> Option<u64> {
+    pub(super) fn last_relevant_event(&self, run: &Run) -> Option<u64> {
         if !self.failure.is_liveness() {
             return Some(self.violation_moment(run)?.event);
         }
@@ -477,7 +477,10 @@ impl Shrinker<'_> {
 
     /// Returns the scenario file of the steps, with round times and without digests if possible.
     /// It spends a few runs even if the shrinker has stopped, because its work would be lost.
-    fn write(&mut self, Listed { mut scenario, steps, trace, .. }: Listed) -> Option<Scenario> {
+    pub(super) fn write(
+        &mut self,
+        Listed { mut scenario, steps, trace, .. }: Listed,
+    ) -> Option<Scenario> {
         let exact = written(steps, true);
         let mut plain = exact.clone();
         plain.iter_mut().for_each(|it| it.digest = None);

@@ -1,6 +1,6 @@
 //! References to the protocol-specific values that a cluster stores, and their type-erased view.
 
-use std::fmt::Display;
+use std::fmt::{Debug, Display};
 
 use kernel::canonical::Digest;
 use kernel::canonical::digest;
@@ -60,7 +60,7 @@ impl ValueRef {
 }
 
 /// A value of unknown type that can be displayed and encoded.
-pub trait ErasedValue: Display {
+pub trait ErasedValue: Debug + Display {
     /// Encodes the value into `buffer`, replacing its contents.
     fn encode_into(&self, buffer: &mut Vec<u8>);
 
@@ -91,7 +91,7 @@ pub trait ErasedValue: Display {
     }
 }
 
-impl<T: Display + Serialize> ErasedValue for T {
+impl<T: Debug + Display + Serialize> ErasedValue for T {
     fn encode_into(&self, buffer: &mut Vec<u8>) {
         wire::encode_into(self, buffer);
     }

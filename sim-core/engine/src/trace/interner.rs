@@ -20,6 +20,8 @@ pub(super) struct Interner {
     slots: Vec<u32>,
     /// A scratch buffer for the summary being looked up.
     scratch: String,
+    /// The total size of the strings.
+    bytes: usize,
 }
 
 impl Interner {
@@ -35,6 +37,7 @@ impl Interner {
             let id = u32::try_from(self.strings.len()).ok().filter(|id| *id < EMPTY);
             self.slots[slot] = id.expect("a trace should have fewer than 2^32 distinct summaries");
             self.strings.push(self.scratch.clone());
+            self.bytes += self.scratch.len();
         }
         StringId(self.slots[slot])
     }
@@ -52,6 +55,10 @@ impl Interner {
         self.strings.len()
     }
 
+    pub(super) const fn bytes(&self) -> usize {
+        self.bytes
+    }
+
     pub(super) fn as_slice(&self) -> &[String] {
         &self.strings
     }
@@ -62,6 +69,7 @@ impl Interner {
 
     pub(super) fn clear(&mut self) {
         self.strings.clear();
+        self.bytes = 0;
         self.slots.fill(EMPTY);
     }
 

@@ -6,7 +6,8 @@ use std::fmt;
 use kernel::driver::LinkEvent;
 use kernel::env::ChoiceValue;
 use kernel::id::NodeId;
-use kernel::summary::summary;
+use kernel::spelling::Part;
+use kernel::summary::{MAX_SUMMARY_CHARS, summary};
 use kernel::time::{SimDuration, SimTime};
 use serde::{Deserialize, Serialize};
 
@@ -345,6 +346,12 @@ pub struct Trace {
     /// [typed](super::Recorder::typed) recording has them.
     #[serde(skip)]
     pub values: Vec<ValueInfo>,
+    /// The values inside the summarized ones. Only the recording for an explanation has them.
+    #[serde(skip)]
+    pub parts: BTreeMap<StringId, Vec<Part>>,
+    /// The texts of the values whose summaries are cut. Only a trace from a file has them.
+    #[serde(skip)]
+    pub whole_values: BTreeMap<StringId, String>,
     /// The events at the link layers, each with the ID of its step's input (0 at boot) and its
     /// node. Only a typed recording has them.
     #[serde(skip)]
@@ -467,6 +474,24 @@ impl Trace {
         for (text, value) in self.strings.iter_mut().zip(&self.values) {
             if *value != ValueInfo::Unknown {
                 *text = summary(text);
+            }
+        }
+    }
+
+    /// Replaces the whole values of a trace file with their summaries, and keeps them in
+    /// [`Trace::whole_values`].
+    pub fn summarize_values(&mut self) {
+        self.whole_values.clear();
+        for event in &self.events {
+            let is_value =
+                !matches!(event.kind, TraceEventKind::Log(_) | TraceEventKind::Upgrade { .. });
+            if let Some(id) = event.kind.fields().text.filter(|_| is_value)
+                && let Some(text) = self.strings.get_mut(id.0 as usize)
+                && text.len() > MAX_SUMMARY_CHARS
+                && text.chars().nth(MAX_SUMMARY_CHARS).is_some()
+            {
+                let short = summary(text);
+                self.whole_values.insert(id, std::mem::replace(text, short));
             }
         }
     }

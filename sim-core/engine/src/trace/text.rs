@@ -17,6 +17,14 @@ pub fn line<'a>(trace: &'a Trace, event: &'a TraceEvent) -> impl Display + 'a {
     line_with_sender(trace, event, send.map(|send| send.node))
 }
 
+/// Like [`line()`], with the whole text of its value. Returns `None` if the line already has it.
+#[must_use]
+pub fn whole_line(trace: &Trace, event: &TraceEvent) -> Option<String> {
+    let id = event.kind.fields().text?;
+    let whole = trace.whole_values.get(&id)?;
+    Some(line(trace, event).to_string().replacen(trace.string(id), whole, 1))
+}
+
 /// Like [`line()`], for an event whose causes are not in `trace`. `sender` is the node that sent
 /// the event's message. The line of a received message names that node if the message claims
 /// another sender.

@@ -1,13 +1,14 @@
 //! The reports and queries through which a driver watches the link layer of a node.
 
 use core::any::Any;
-use core::fmt::Display;
+use core::fmt::{Debug, Display};
 use std::collections::BTreeSet;
 
 use serde::Serialize;
 
 use crate::canonical::{Digest, digest};
 use crate::id::NodeId;
+use crate::spelling::{Part, Spelling};
 use crate::summary::{MAX_EXPLAINED_CHARS, summarize_into};
 
 /// The reports of the link layer about the current handler.
@@ -46,6 +47,8 @@ pub struct LinkLog {
     pub first: usize,
     /// The events in order.
     pub events: Vec<LinkEvent>,
+    /// The spelling of the messages.
+    pub spelling: Spelling,
 }
 
 /// An event at a link layer. These events distinguish the link's effects from the protocol's, and
@@ -85,15 +88,17 @@ pub struct LinkMessage {
     pub text: String,
     /// The hash and the kind.
     pub digest: Digest,
+    /// The values inside it, if the spelling lists them.
+    pub parts: Vec<Part>,
 }
 
 impl LinkMessage {
     /// Summarizes and hashes a message.
     #[must_use]
-    pub fn new(message: &(impl Display + Serialize)) -> LinkMessage {
+    pub fn new(message: &(impl Debug + Display + Serialize), spelling: Spelling) -> LinkMessage {
         let mut text = String::new();
-        summarize_into(&mut text, message, MAX_EXPLAINED_CHARS);
-        LinkMessage { text, digest: digest(message) }
+        spelling.apply(|| summarize_into(&mut text, message, MAX_EXPLAINED_CHARS));
+        LinkMessage { text, digest: digest(message), parts: spelling.parts(message) }
     }
 }
 

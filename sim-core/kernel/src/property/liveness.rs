@@ -6,6 +6,7 @@ use std::marker::PhantomData;
 use super::{CheckResult, Checker, Description, Ignored, Judge, Ledger, Moment};
 use super::{Observation, Property, RunEnd, Unmet, Violation};
 use crate::port::Port;
+use crate::spelling::Spelling;
 
 /// The default names of an owner and of a source.
 const ROLES: [&str; 2] = ["the node", "the node"];
@@ -134,7 +135,9 @@ impl<P: Port, L: Liveness<P>> Property<P> for Eventually<L, L::Key, L::Data> {
         }
         let Eventually { rule, ledger, .. } = after_crashes.as_ref().unwrap_or(self);
         let held = |completed| rule.summarize(ledger, completed);
-        let (result, report) = ledger.finish(end, rule.noun(), &held, &|it| rule.describe(it));
+        let (result, report) = ledger.finish(end, rule.noun(), &held, &|unmet| {
+            Spelling::Named.apply(|| rule.describe(unmet))
+        });
         self.ledger.judge().set_report(report);
         result
     }

@@ -4,6 +4,7 @@ use core::fmt::Display;
 
 use super::{Delayer, Measurement, Moment, Waiver};
 use crate::id::NodeId;
+use crate::spelling::Spelling;
 use crate::summary::{pluralize, summary};
 use crate::time::SimTime;
 
@@ -145,7 +146,7 @@ impl Description {
     /// Adds another subject.
     #[must_use]
     pub fn and_about(mut self, subject: impl Display) -> Description {
-        self.subjects.push(summary(&subject));
+        self.subjects.push(Spelling::Named.apply(|| summary(&subject)));
         self
     }
 }

@@ -11,6 +11,7 @@ use crate::property::{
     CheckResult, Checker, Description, Judge, Ledger, Moment, Observation, Property,
 };
 use crate::property::{PropertyInfo, PropertyKind, RunEnd, Source, Violation, always, leads_to};
+use crate::spelling::Spelling;
 
 /// The list to which `Node::properties` or [`ProtocolSpec::properties`] adds the properties of a protocol.
 ///
@@ -206,13 +207,14 @@ impl Checks {
     pub fn assert(&mut self, condition: bool, message: impl Display) {
         self.has_checked = true;
         if !condition {
-            self.violation.get_or_insert_with(|| message.to_string());
+            self.violation.get_or_insert_with(|| Spelling::Named.apply(|| message.to_string()));
         }
     }
 
     /// Names the value that a violation is about.
     pub(crate) fn concern(&mut self, subject: &dyn Display) {
-        self.subject = self.violation.as_ref().map(|_| subject.to_string());
+        self.subject =
+            self.violation.as_ref().map(|_| Spelling::Named.apply(|| subject.to_string()));
     }
 
     /// Returns all nodes of the cluster. Shrinking changes their number.

@@ -1,6 +1,7 @@
 //! `stormglass check`: searches for failures and shrinks them.
 
 mod args;
+mod handout;
 mod next_step;
 mod profiler;
 mod shard;
@@ -121,6 +122,9 @@ pub fn check(
         let budget = deadline.share(check.remaining);
         let (mut result, report) = out.record(args.json, |out| check.run(out, budget));
         result.report = report;
+        if !args.vary.is_empty() {
+            handout::save(out, args.json, &check.failure_dirs().output, &mut result);
+        }
         if !result.failures.is_empty() {
             deadline.excuse_overrun(budget);
         }
@@ -181,6 +185,11 @@ impl ScenarioCheck<'_> {
         self.point.title(&self.planned_run.scenario.name)
     }
 
+    fn failure_dirs(&self) -> FailureDirs {
+        let name = self.point.file_name(&self.planned_run.scenario.name);
+        FailureDirs::named(&name, self.planned_run, self.args.out.as_deref())
+    }
+
     fn plan(&self) -> Result<SearchPlan<'_>, Error> {
         let args = self.args;
         let seed = args.overriding.seed;
@@ -209,6 +218,7 @@ impl ScenarioCheck<'_> {
         let seed = plan.seed_of(number);
         for change in plan.source(seed).changes(seed) {
             out.print(format_args!("{}\n", wrap_note(&format!("note: {change}"))));
+            change.note_in(&mut planned.scenario);
         }
         planned.reproduce_command =
             Some(self.arguments.check(plan.seed, &["--run", &number.to_string()]));
@@ -264,8 +274,7 @@ impl ScenarioCheck<'_> {
     ) {
         let scenario = &self.planned_run.scenario;
         self.note_varied_settings(out);
-        let name = self.point.file_name(&scenario.name);
-        let dirs = FailureDirs::named(&name, self.planned_run, self.args.out.as_deref());
+        let dirs = self.failure_dirs();
         let (saved_failures, errors) = dirs.read();
         plan.saved_failures = saved_failures;
         let exits = Mutex::new(Vec::from_iter(errors.into_iter().map(|it| out.report(it))));

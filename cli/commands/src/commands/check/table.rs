@@ -1,5 +1,7 @@
 //! The tables that end a search over several scenarios or values.
 
+use std::collections::BTreeSet;
+
 use comfy_table::{CellAlignment, ContentArrangement, Table, presets};
 use frontend::console::sanitize;
 use frontend::exit::Exit;
@@ -51,20 +53,29 @@ const fn verdict_name(verdict: Exit) -> &'static str {
     }
 }
 
-/// Returns the violated assertion with its saved failure, or else the reason for the verdict.
+/// Returns the violated assertions with the first saved failure, or else the reason for the verdict.
 fn cause_and_file(result: &ScenarioResult) -> (String, Option<&str>) {
-    if let Some(found) = result.failures.first() {
+    let mut causes = Vec::new();
+    let mut file = None;
+    for found in &result.failures {
         let minimized = found.minimized.as_ref();
-        let failure = minimized.map_or(&found.failure, |it| &it.failure);
-        let cause = match &failure.kind {
-            FailureKind::Panic(Some(place)) => format!("{} at {place}", failure.property),
-            _ => failure.property.clone(),
-        };
-        return (cause, minimized.and_then(|it| it.file.as_deref()));
+        file = file.or(minimized.and_then(|minimized| minimized.file.as_deref()));
+        let first = minimized.map_or(&found.failure, |minimized| &minimized.failure);
+        causes.extend([first].into_iter().chain(&found.related).map(
+            |failure| match &failure.kind {
+                FailureKind::Panic(Some(place)) => format!("{} at {place}", failure.property),
+                _ => failure.property.clone(),
+            },
+        ));
     }
-    let mut known = result.search.known_failures.iter();
-    if let Some((property, file)) = known.find_map(|it| Some((it.property.clone()?, &it.file))) {
-        return (property, Some(file));
+    for known in &result.search.known_failures {
+        causes.extend(known.property.clone());
+        file = file.or(known.property.as_ref().map(|_| known.file.as_str()));
+    }
+    if !causes.is_empty() {
+        let mut seen = BTreeSet::new();
+        causes.retain(|cause| seen.insert(cause.clone()));
+        return (causes.join(", "), file);
     }
     let reason = if result.verdict == Exit::Success { None } else { result.reason.lines().next() };
     (reason.unwrap_or_default().to_owned(), None)

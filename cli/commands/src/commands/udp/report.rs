@@ -67,10 +67,7 @@ impl FinishedRun<'_> {
         let mut report = RunReport::new(self.sources, self.scenario, run);
         report.udp = Some(udp);
         report.reproduce.clone_from(&self.reproduce);
-        let limitations = real_time_limitations(self.scenario, self.separate_processes);
-        report.notes.extend(
-            limitations.into_iter().map(|limitation| Note::NotAppliedOverUdp { limitation }),
-        );
+        report.notes.extend(real_time_limitations(self.scenario, self.separate_processes));
         report.notes.extend(self.host_notes());
         report.notes.extend_from_slice(&self.checked.notes);
         if self.checked.is_comparable {

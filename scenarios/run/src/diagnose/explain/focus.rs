@@ -6,6 +6,7 @@ use kernel::property::{Violation, Wait};
 use kernel::time::{Moment, SimDuration, SimTime};
 
 use super::Explainer;
+use super::keys::Keys;
 use super::select::{FailureKind, Focus};
 use crate::explanation::millis;
 use crate::steps::Steps;
@@ -41,7 +42,7 @@ impl Explainer<'_> {
     }
 
     /// Returns the focus of the failure, unless the trace lacks its events.
-    pub(super) fn focus<'a>(&'a self, steps: &Steps<'_>) -> Option<Focus<'a>> {
+    pub(super) fn focus<'a>(&'a self, steps: &Steps<'a>) -> Option<Focus<'a>> {
         let mut labels = Labels::default();
         let violation = self.result().and_then(|it| it.violation.as_ref());
         let last_event = self.last_event()?;
@@ -64,7 +65,10 @@ impl Explainer<'_> {
             Some((start, _)) => start == SimTime::ZERO,
             None => self.wait().is_some_and(|it| it.start.event == 0 && it.lapse.is_none()),
         };
+        let marked = Vec::from_iter(labels.0.keys().copied());
+        let keys = violation.map(|violation| Keys::new(steps, violation, &marked));
         Some(Focus {
+            keys: keys.unwrap_or_default(),
             kind,
             labels: labels.0,
             is_from_start,

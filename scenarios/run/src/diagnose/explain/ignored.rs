@@ -39,3 +39,30 @@ pub(super) fn ignored_receipts(
     };
     [true, false].into_iter().filter_map(last).collect()
 }
+
+/// Returns whether a step received a message, and then did nothing at all.
+pub(super) fn does_nothing(steps: &Steps<'_>, changes: &Changes, index: usize) -> bool {
+    let step = &steps.all[index];
+    !step.receipts.is_empty()
+        && !step.is_interrupted
+        && step.effects.is_empty()
+        && step.timers.is_empty()
+        && step.merged_inputs.is_empty()
+        && changes.get(&index).is_some_and(Vec::is_empty)
+}
+
+/// Returns the first message that a node ignored while the timer of the step `firing` was armed. If a
+/// message armed that timer, the node waited for the next one of that kind and sender.
+pub(super) fn ignored_while_waiting(
+    steps: &Steps<'_>,
+    changes: &Changes,
+    firing: usize,
+) -> Option<usize> {
+    let arming = steps.all[firing].cause?;
+    let source =
+        |step: usize| steps.all[step].receipts.first().map(|first| (first.kind, first.from));
+    let is_own = |step: &usize| steps.all[*step].node == steps.all[firing].node;
+    let ignored = (arming + 1..firing).filter(is_own);
+    let ignored = ignored.filter(|step| does_nothing(steps, changes, *step));
+    ignored.min_by_key(|step| source(*step) != source(arming))
+}

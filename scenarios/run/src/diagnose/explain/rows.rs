@@ -14,7 +14,7 @@ use crate::explanation::{Row, RowKind, millis};
 use crate::plan::describe_selection;
 use crate::plan::{interleaving_fault_number, late_fault_number};
 use crate::policy::Policy;
-use crate::steps::{Action, Effect, Message, Receipt, Steps};
+use crate::steps::{Action, Effect, Message, Receipt, Steps, TimerChange};
 
 /// Maximum number of nodes that a list names, and of changed fields in a row.
 const LISTED_MAX: usize = 6;
@@ -51,7 +51,7 @@ pub(super) fn first_nodes(nodes: &[NodeId]) -> String {
 }
 
 /// Shortens a text to `max` characters by omitting its middle.
-fn clip(text: &str, max: usize) -> String {
+pub(super) fn clip(text: &str, max: usize) -> String {
     let chars = Vec::from_iter(text.chars());
     if chars.len() <= max {
         return text.to_owned();
@@ -71,6 +71,10 @@ pub(super) struct Describer<'a> {
     pub(super) scenario: &'a Scenario,
     pub(super) steps: &'a Steps<'a>,
     pub(super) focus: &'a Focus<'a>,
+    /// The events that arm or cancel a timer, and that their rows show.
+    pub(super) timer_changes: BTreeSet<u64>,
+    /// The steps whose rows state that they do nothing.
+    pub(super) idle_steps: BTreeSet<usize>,
 }
 
 impl Describer<'_> {
@@ -86,7 +90,13 @@ impl Describer<'_> {
         let mut notes = if has_fates { self.fates(index) } else { Vec::new() };
         let sent = self.steps.sends(index).filter(|it| has_fates && !self.is_unroutable(it));
         let drop_events = sent.filter_map(|it| it.drop_event).take(EFFECTS_MAX + 1).collect();
-        let (effects, effect_events) = self.describe_effects(&step.effects).into_iter().unzip();
+        let mut effects = self.describe_effects(&step.effects);
+        let timers = step.timers.iter().filter(|change| self.timer_changes.contains(&change.event));
+        effects.extend(timers.take(EFFECTS_MAX).map(describe_timer_change));
+        effects.extend(
+            self.idle_steps.contains(&index).then(|| ("does nothing".to_owned(), Vec::new())),
+        );
+        let (effects, effect_events) = effects.into_iter().unzip();
         notes.extend(step.receipts.first().and_then(|it| self.describe_buffering(it, step.at)));
         if self.focus.labels.contains_key(&index) {
             notes.extend(step.receipts.first().and_then(|it| self.describe_transit(it)));
@@ -446,6 +456,9 @@ impl Describer<'_> {
             (Kind::Absent(_), Some(FaultKind::Join { .. })) => {
                 return "has not joined yet".to_owned();
             }
+            (Kind::Crash(_), _) if Some(number) == interleaving_fault_number(scenario) => {
+                return "crashes".to_owned();
+            }
             (Kind::Crash(_), _) => "crashes: ",
             (Kind::Absent(_), _) => "leaves: ",
             (Kind::Join(_), _) => "joins: ",
@@ -457,6 +470,14 @@ impl Describer<'_> {
     }
 }
 
+fn describe_timer_change(change: &TimerChange<'_>) -> (String, Vec<u64>) {
+    let text = match change.duration {
+        Some(duration) => format!("arms {} for {}", value(change.text), duration.rounded()),
+        None => format!("cancels {}", value(change.text)),
+    };
+    (text, vec![change.event])
+}
+
 /// Lists the first changes of a state.
 pub(super) fn describe_changes(changes: &[Change]) -> String {
     let fields = changes.iter().map(|(field, change)| format!("{field} {change}"));
@@ -464,7 +485,7 @@ pub(super) fn describe_changes(changes: &[Change]) -> String {
 }
 
 /// Returns the first items, and counts the others.
-fn first_items(items: impl ExactSizeIterator<Item = String>, max: usize) -> Vec<String> {
+pub(super) fn first_items(items: impl ExactSizeIterator<Item = String>, max: usize) -> Vec<String> {
     let omitted = items.len().saturating_sub(max);
     items.take(max).chain((omitted > 0).then(|| format!("and {omitted} more"))).collect()
 }

@@ -7,7 +7,9 @@ use kernel::id::NodeId;
 use kernel::time::SimTime;
 
 use super::change::{Change, Changes, top_field};
-use super::ignored::ignored_receipts;
+use super::ignored::{ignored_receipts, ignored_while_waiting};
+use super::keys::{Keys, Topic};
+use super::words::has_word;
 use crate::steps::{Action, Steps};
 
 /// The number of steps up to which a run is shown whole. Most minimized runs are that short.
@@ -52,6 +54,7 @@ pub(super) struct Focus<'a> {
     /// The nodes that the violation names.
     pub(super) nodes: &'a [NodeId],
     pub(super) subjects: &'a [String],
+    pub(super) keys: Keys<'a>,
     /// The step that receives the message whose delay explains the failure.
     pub(super) late: Option<usize>,
     /// The last event of the steps that the scenario lists. The shrinker has selected them.
@@ -78,31 +81,17 @@ pub(super) struct Selection<'a> {
 }
 
 impl Focus<'_> {
-    /// Returns whether a text contains a subject of the violation as a whole word.
+    /// Returns whether a value has a key of the violation or, if none is known, one of its subjects.
     pub(super) fn is_mentioned(&self, text: &str) -> bool {
+        if !self.keys.is_empty() {
+            return self.keys.topic(text) == Topic::Key;
+        }
+        // Python quotes strings differently.
         self.subjects.iter().any(|subject| {
-            // Python quotes strings differently, and a long summary ends with an ellipsis.
-            let is_cut = subject.ends_with('…');
-            let subject = subject.trim_end_matches('…');
-            let has_word = |word: &str| {
-                text.match_indices(word).any(|(start, _)| {
-                    let joins = |edge: Option<char>, next: Option<char>| {
-                        edge.zip(next).is_some_and(|it| is_word(it.0) && is_word(it.1))
-                    };
-                    let after = text[start + word.len()..].chars().next();
-                    !joins(word.chars().next(), text[..start].chars().next_back())
-                        && (is_cut || !joins(word.chars().next_back(), after))
-                })
-            };
-            !subject.is_empty()
-                && (has_word(subject)
-                    || text.contains('\'') && has_word(&subject.replace('"', "'")))
+            has_word(text, subject)
+                || text.contains('\'') && has_word(text, &subject.replace('"', "'"))
         })
     }
-}
-
-fn is_word(c: char) -> bool {
-    c.is_alphanumeric() || c == '_'
 }
 
 impl<'a> Selection<'a> {
@@ -129,11 +118,16 @@ impl<'a> Selection<'a> {
     /// Returns whether there are few enough steps to show all. Those that repeat until the end
     /// have one row for each shape.
     pub(super) fn fits_whole(&self) -> bool {
-        let faults = self.candidates.iter().filter(|it| self.steps.all[**it].is_fault()).count();
-        faults <= WHOLE_STEPS && self.candidates.len() - faults <= WHOLE_STEPS
+        self.are_few(&self.candidates)
     }
 
-    fn is_landmark(&self, step: usize) -> bool {
+    /// Returns whether all of these steps can have a row.
+    pub(super) fn are_few(&self, steps: &[usize]) -> bool {
+        let faults = steps.iter().filter(|step| self.steps.all[**step].is_fault()).count();
+        faults <= WHOLE_STEPS && steps.len() - faults <= WHOLE_STEPS
+    }
+
+    pub(super) fn is_landmark(&self, step: usize) -> bool {
         self.steps.all[step].is_fault() || self.focus.labels.contains_key(&step)
     }
 
@@ -239,6 +233,8 @@ impl<'a> Selection<'a> {
         let ends = BTreeMap::from_iter(ends.into_iter().map(|it| (steps[it].node, it)));
         let ignored = ends.into_iter().flat_map(|it| ignored_receipts(self.steps, changes, it));
         sources.extend(ignored.filter(|it| !deciding.contains(it)).take(IGNORED_ROWS));
+        let firings = self.focus.labels.keys().filter_map(|step| self.steps.latest_timer(*step));
+        sources.extend(firings.filter_map(|step| ignored_while_waiting(self.steps, changes, step)));
         sources
     }
 
@@ -266,8 +262,9 @@ impl<'a> Selection<'a> {
         let drops =
             BTreeSet::from_iter(needed.into_iter().flatten().flat_map(|it| self.last_drops(*it)));
         let late_send = self.focus.late.and_then(|it| self.steps.sending_step(it));
-        let added =
+        let mut added =
             BTreeSet::from_iter(sources.iter().copied().chain(self.focus.late).chain(late_send));
+        added.extend(self.focus.labels.keys().filter_map(|step| self.steps.sending_step(*step)));
         let is_kept =
             |step: usize| self.is_landmark(step) || drops.contains(&step) || added.contains(&step);
         let is_shown = |step: &usize| match self.steps.all[*step].fault() {
@@ -424,6 +421,7 @@ impl<'a> Selection<'a> {
                 it.is_disrupted() && self.is_named(it.to) && self.focus.is_mentioned(it.text)
             });
             let is_near = self.is_named(step.node)
+                || !self.focus.keys.is_empty()
                 || involved.contains(&step.node) && !step.effects.is_empty();
             loses_subject || is_near && self.mentions_subject(**index)
         }));

@@ -9,6 +9,7 @@ use std::iter::Peekable;
 use engine::sim::AnyEngine;
 use format::Scenario;
 use kernel::id::NodeId;
+use kernel::spelling::{ATOM, RECORD};
 use kernel::summary::summarize_into;
 use registry::engine_builder::RecordedObservation;
 
@@ -126,7 +127,7 @@ pub fn most_varied_field(states: &[Vec<String>]) -> Option<(String, usize)> {
 }
 
 /// A scalar, or a struct, variant, list, set or map.
-#[derive(PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Default, PartialEq, Eq, PartialOrd, Ord)]
 struct Value {
     /// The scalar, or the name of the type or variant.
     name: String,
@@ -134,15 +135,28 @@ struct Value {
     bracket: Option<char>,
     /// The items, each with its field name or map key.
     items: Vec<(Option<String>, Value)>,
+    /// The text of a payload, as its messages show it.
+    label: Option<String>,
+    /// Whether that text is the payload's own `Display`, so that it is preferred to the fields.
+    is_atom: bool,
 }
 
 impl Value {
+    /// Replaces the pair of a payload's text and its fields with one value.
+    fn with_label(mut self) -> Value {
+        if let (ATOM | RECORD, [(_, text), _]) = (self.name.as_str(), &self.items[..]) {
+            let label = serde_json::from_str(&text.name).ok();
+            return Value { label, is_atom: self.name == ATOM, ..self.items.remove(1).1 };
+        }
+        self
+    }
+
     fn parse(text: &str) -> Value {
         let mut lines = text.lines().map(|it| it.trim().trim_end_matches(',')).peekable();
         let mut items = Value::parse_items(&mut lines, 0);
         match &items[..] {
             [(None, _)] => items.remove(0).1,
-            _ => Value { name: String::new(), bracket: Some('['), items },
+            _ => Value { bracket: Some('['), items, ..Value::default() },
         }
     }
 
@@ -175,7 +189,7 @@ impl Value {
             .chars()
             .nth_back(usize::from(is_empty))
             .filter(|it| "{([".contains(*it) && depth < DEPTH_MAX);
-        let mut value = Value { name: text.to_owned(), bracket, items: Vec::new() };
+        let mut value = Value { name: text.to_owned(), bracket, ..Value::default() };
         if bracket.is_some() {
             value.name = text[..text.len() - 1 - usize::from(is_empty)].trim().to_owned();
         }
@@ -183,12 +197,17 @@ impl Value {
             return (value, "");
         }
         value.items = Value::parse_items(lines, depth + 1);
-        (value, lines.next().map_or("", |it| &it[1..]))
+        (value.with_label(), lines.next().map_or("", |it| &it[1..]))
     }
 
-    /// Formats the value on one line. Structs lose their names unless `is_named` is set, and all
-    /// lose their empty fields.
+    /// Formats the value on one line.
     fn show(&self, is_named: bool) -> String {
+        self.label.clone().unwrap_or_else(|| self.show_fields(is_named))
+    }
+
+    /// Like [`Value::show`], without the label. Structs lose their names unless `is_named` is set,
+    /// and all lose their empty fields.
+    fn show_fields(&self, is_named: bool) -> String {
         let Some(open) = self.bracket else { return self.name.clone() };
         let is_struct = open == '{' && !self.name.is_empty();
         let items = self.items.iter().filter_map(|(key, value)| {
@@ -241,11 +260,14 @@ impl Value {
             self.items.len() == new.items.len() && pairs.clone().all(|(a, b)| a.0 == b.0);
         let is_sequence = self.bracket == Some('[') || self.items.iter().all(|it| it.0.is_some());
         if self == new {
+        } else if self.is_atom && self.label != new.label {
+            add(describe_replacement(&self.show(true), &new.show(true)));
         } else if self.bracket.is_none()
             || (&self.name, self.bracket) != (&new.name, new.bracket)
             || self.bracket == Some('(') && self.items.len() > 1
         {
-            add(describe_replacement(&self.show(true), &new.show(true)));
+            let show = if self.label == new.label { Value::show_fields } else { Value::show };
+            add(describe_replacement(&show(self, true), &show(new, true)));
         } else if self.is_struct() && new.is_struct() {
             self.diff_fields(new, path, changes);
         } else if has_same_keys && (is_sequence || self.bracket == Some('(')) {

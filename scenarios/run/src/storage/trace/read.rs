@@ -105,6 +105,7 @@ impl<R: Read> TraceReader<R> {
             Some((&CHUNK, bytes)) => {
                 let read = chunk::decode(bytes, self.last_event_id, &mut self.chunk);
                 read.map_err(|reason| self.corruption_error(reason))?;
+                self.chunk.summarize_values();
                 self.offset += length;
                 self.chunks += 1;
                 self.last_event_id =
@@ -144,14 +145,17 @@ impl<R: Read> TraceReader<R> {
             if trace.events.len() + chunk.events.len() > LOADED_EVENTS_MAX {
                 return Err(TraceError::TooLong);
             }
-            let intern = |text: &String| {
-                *known.entry(text.clone()).or_insert_with(|| {
-                    trace.strings.push(text.clone());
+            let intern = |(id, text): (u32, &String)| {
+                let whole = chunk.whole_values.get(&StringId(id));
+                *known.entry(whole.unwrap_or(text).clone()).or_insert_with(|| {
                     // There is at most one string per event, so the index fits.
-                    StringId(u32::try_from(trace.strings.len() - 1).unwrap_or(u32::MAX))
+                    let id = StringId(u32::try_from(trace.strings.len()).unwrap_or(u32::MAX));
+                    trace.strings.push(text.clone());
+                    trace.whole_values.extend(whole.map(|whole| (id, whole.clone())));
+                    id
                 })
             };
-            let string_ids: Vec<StringId> = chunk.strings.iter().map(intern).collect();
+            let string_ids: Vec<StringId> = (0..).zip(&chunk.strings).map(intern).collect();
             trace.events.extend(chunk.events.iter().map(|event| {
                 let mut event = *event;
                 if let Some(text) = event.kind.string_id_mut() {

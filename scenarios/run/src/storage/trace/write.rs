@@ -117,6 +117,11 @@ impl<W: Write + Send> TraceWriter<W> {
         FRAMES.begin(&mut self.frame);
         self.frame.push(CHUNK);
         self.encoder.encode(events, strings, &mut self.frame).map_err(io::Error::other)?;
+        if self.frame.len() > FRAMES.body_max as usize && events.len() > 1 {
+            let (first, second) = events.split_at(events.len() / 2);
+            self.write_chunk_frame(first, strings)?;
+            return self.write_chunk_frame(second, strings);
+        }
         self.write_frame()
     }
 
@@ -142,6 +147,10 @@ impl<W: Write + Send> TraceSink for TraceWriter<W> {
                 ControlFlow::Break(())
             }
         }
+    }
+
+    fn needs_whole_values(&self) -> bool {
+        true
     }
 
     fn finish(&mut self, omitted: u64) {

@@ -9,6 +9,7 @@ use kernel::driver::{LinkState, PeerFilter, SendQueues, StatePart};
 use kernel::id::{NodeId, VersionId};
 use kernel::invariant::{NodeLayer, NodeStatus};
 use kernel::protocol::{NetworkStack, Protocol, StateSummary};
+use kernel::spelling::Spelling;
 use kernel::wire;
 
 use crate::sim::footprint::{SizeEstimator, accounted_size};
@@ -73,7 +74,9 @@ impl dyn Nodes + '_ {
     /// Returns the pretty-printed state of each layer of a node, from top to bottom. It omits the
     /// disk and the links.
     pub fn format_layers(&self, node: NodeId) -> Vec<String> {
-        self.layers(node).iter().map(|it| format!("{:#?}", it.layer.state())).collect()
+        let layers = self.layers(node);
+        let states = layers.iter().map(|layer| format!("{:#?}", layer.layer.state()));
+        Spelling::Itemized.apply(|| states.collect())
     }
 
     /// Returns the `Debug` text of a node's state, with one line for each stacked layer and one for
@@ -92,7 +95,7 @@ impl dyn Nodes + '_ {
         let mut index = 0;
         self.visit_state(node, &mut |label, part| {
             text.extend([if index == 0 { "" } else { "\n" }, label]);
-            append(index, part, &mut text);
+            Spelling::Named.apply(|| append(index, part, &mut text));
             index += 1;
         });
         text

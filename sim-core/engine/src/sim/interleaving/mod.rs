@@ -11,7 +11,7 @@ use kernel::time::{SimDuration, SimTime};
 use crate::trace::FaultNumber;
 pub use record::recorded_steps;
 pub use step::{InterleavingStep, StepAction, StepOrigin};
-pub(super) use step::{short_digest, step_text};
+pub(super) use step::{short_digest, step_text, step_texts};
 
 /// The virtual time between two steps without a time.
 pub(super) const STEP_INTERVAL: SimDuration = SimDuration::from_millis(1);

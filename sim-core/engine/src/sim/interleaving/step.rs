@@ -5,6 +5,7 @@ use std::str::FromStr;
 
 use kernel::env::ChoiceValue;
 use kernel::id::NodeId;
+use kernel::spelling::Spelling;
 use kernel::summary::{MAX_EXPLAINED_CHARS, summarize_into};
 use kernel::time::SimDuration;
 
@@ -237,10 +238,19 @@ fn parse_choice(text: &str) -> Option<ChoiceValue> {
     option.or_else(|| text.parse().ok().map(ChoiceValue::Duration))
 }
 
-/// Returns the text by which a step names a value.
+/// Returns the text by which a recorded step names a value.
 pub(crate) fn step_text(value: &dyn ErasedValue) -> String {
+    spelled(value, Spelling::Numbered)
+}
+
+/// Returns the texts by which a step can name a value: that of a trace, and that of a snapshot.
+pub(crate) fn step_texts(value: &dyn ErasedValue) -> impl Iterator<Item = String> {
+    [Spelling::Numbered, Spelling::Stored].into_iter().map(|spelling| spelled(value, spelling))
+}
+
+fn spelled(value: &dyn ErasedValue, spelling: Spelling) -> String {
     let mut text = String::new();
-    summarize_into(&mut text, value, MAX_EXPLAINED_CHARS);
+    spelling.apply(|| summarize_into(&mut text, value, MAX_EXPLAINED_CHARS));
     text
 }
 

@@ -7,7 +7,7 @@ use kernel::time::{SimDuration, SimTime};
 use crate::sim::cluster::Cluster;
 use crate::sim::engine::AnyEngine;
 use crate::sim::ids::{JobIndex, RequestSlot, TimerSlot};
-use crate::sim::interleaving::{InterleavingStep, StepAction, short_digest, step_text};
+use crate::sim::interleaving::{InterleavingStep, StepAction, short_digest, step_text, step_texts};
 use crate::sim::schedule::ScheduledEvent;
 use crate::sim::value::ValueRef;
 use crate::trace::RequestOrigin;
@@ -318,7 +318,10 @@ impl AnyEngine<'_> {
             Some(hash) => value(*index).hash() == hash,
             None => {
                 step.digest.is_none_or(|digest| short_digest(value(*index).hash()) == digest)
-                    && step_text(value(*index)) == step.text
+                    && match step.origin {
+                        Some(_) => step_text(value(*index)) == step.text,
+                        None => step_texts(value(*index)).any(|text| text == step.text),
+                    }
             }
         };
         if let Some(origin) = step.origin {
@@ -353,7 +356,12 @@ fn most_similar(
     step: &InterleavingStep,
 ) -> Option<usize> {
     let kind = first_word(&step.text);
-    let texts = candidates.map(|it| (it, step_text(cluster.values().get(events[it].value))));
+    // A recorded step has the first spelling.
+    let spellings = if step.origin.is_some() { 1 } else { usize::MAX };
+    let texts = candidates.flat_map(|index| {
+        let texts = step_texts(cluster.values().get(events[index].value));
+        texts.take(spellings).map(move |text| (index, text))
+    });
     let mut of_kind = texts.filter(|(_, text)| first_word(text) == kind);
     let nearest = if kind == step.text {
         of_kind.next()
