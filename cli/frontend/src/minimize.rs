@@ -8,7 +8,8 @@ use std::{fs, io};
 
 use engine::trace::MODEL_VERSION;
 use format::stored;
-use format::{FAILURES_EXTENSION, Scenario, Sources, Trust};
+use format::{Assertion, FAILURES_EXTENSION, Scenario, Sources, Trust};
+use run::Verdict;
 use run::report::{Parts, TextOptions};
 use run::storage::OutputPath;
 use search::Search;
@@ -25,6 +26,7 @@ use crate::plan::{PlannedRun, cpu_count};
 use crate::progress::Progress;
 use crate::run_report::render_footer;
 use crate::run_report::run_without_saving;
+use crate::shell::{program_name, shell_quote};
 
 /// Shrinks a scenario and shows the progress. After Ctrl-C, returns the best result so far.
 pub fn minimize(scenario: &Scenario, failure: &Failure, out: Console) -> MinimizedScenario {
@@ -268,6 +270,35 @@ pub fn describe_minimized(
     saved.write_result.map_err(Error::io)?;
     *report += &format!("\n{}", render_footer(&saved.files));
     Ok(Some(saved.path))
+}
+
+/// Returns the report of a saved failure with the code of a search, unless it passes now. An
+/// original run is explained by its minimized scenario, if that still fails too.
+pub fn explain_saved(search: Search<'_>, path: &Path) -> Option<String> {
+    let Search { loader, scenario: stated, .. } = search;
+    let name = path.file_name()?.to_str()?;
+    let minimized =
+        name.strip_suffix(ORIGINAL_EXTENSION).map(|stem| path.with_file_name(format!("{stem}ron")));
+    minimized.as_deref().into_iter().chain([path]).find_map(|path| {
+        let file = path.display().to_string();
+        let text = read_failure(path).ok()?;
+        let mut sources = loader.sources.clone();
+        let mut scenario =
+            PlannedRun::from_text(&mut sources, &file, text, Trust::Received, loader.registry)?
+                .scenario;
+        scenario.inherit_permit(stated);
+        for saved in &mut scenario.environment.expect {
+            let same =
+                stated.expect.iter().filter(|own| own.kind.subject() == saved.kind.subject());
+            let deadline = same.filter_map(Assertion::deadline).max();
+            saved.stated_deadline = deadline.filter(|own| Some(*own) < saved.deadline());
+        }
+        let report = run_without_saving(&sources, &scenario);
+        let command = format!("{} run {}", program_name(), shell_quote(&file));
+        let text =
+            report.render(TextOptions::default()) + &render_footer(&[("reproduce", command)]);
+        matches!(report.verdict, Verdict::Fail | Verdict::Panicked).then_some(text)
+    })
 }
 
 /// Converts an assertion to a file name, such as `p99-commit-latency-200ms`.

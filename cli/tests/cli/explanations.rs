@@ -149,15 +149,16 @@ fn only_a_crash_that_the_search_added_suggests_another_fault_model() {
     );
     let own_crash = "faults: [Crash(node: 1, at: 1ms)]";
     for (command, model, faults, has_note) in [
-        ("check", "CrashStop", "", true),
-        ("check", "CrashStop(faulty: 1)", "", false),
-        ("check", "CrashStop", own_crash, false),
-        ("run", "CrashStop", own_crash, false),
+        ("check", "", "", true),
+        ("check", "fault_model: CrashStop,", "", false),
+        ("check", "fault_model: CrashStop(faulty: 1),", "", false),
+        ("check", "", own_crash, false),
+        ("run", "", own_crash, false),
     ] {
         let dir = temp_dir();
         fs::write(dir.path().join("node.py"), waits.replace("def put", "async def put")).unwrap();
         let scenario = format!(
-            r#"(name: "s", nodes: 3, protocol: Python("node.py"), fault_model: {model},
+            r#"(name: "s", nodes: 3, protocol: Python("node.py"), {model}
             workload: [(at: 1s, node: 0, do: Put)], stop: (at: 3s),
             expect: ["eventually termination within 1s"], {faults})"#
         );

@@ -24,6 +24,7 @@ pub fn excerpt(scenario: &Scenario, center: SimTime, length: usize) -> Playback 
         details: true,
         is_typed: false,
         spelling: Spelling::Named,
+        has_whole_values: false,
         limit: usize::MAX,
     };
     let probes = Probes { trace: Some((recording, Some(&mut sink))), ..Probes::default() };

@@ -99,6 +99,8 @@ pub struct RunOptions {
     pub time_series: bool,
     /// Also records the kinds and hashes of the values in the trace.
     pub record_types: bool,
+    /// Records the whole text of each value instead of its summary, as a trace file has it.
+    pub record_whole_values: bool,
     /// The spelling of the values in the trace.
     #[doc(hidden)]
     pub spelling: Spelling,
@@ -135,9 +137,10 @@ pub fn evaluate_into(scenario: &Scenario, options: RunOptions, sink: &mut dyn Tr
         return options.evaluate(scenario, Some(sink));
     }
     // A run that cannot be repeated is recorded in memory, so that its violations can be explained.
+    let has_whole_values = options.record_whole_values;
     let run = evaluate(scenario, options);
     if let Some(mut trace) = run.trace.clone() {
-        if !sink.needs_whole_values() {
+        if !has_whole_values {
             trace.truncate_summaries();
         }
         trace.write_to(sink);
@@ -228,6 +231,7 @@ impl RunOptions {
             details,
             is_typed: self.record_types || !Policy::of(scenario).can_repeat,
             spelling: self.spelling,
+            has_whole_values: self.record_whole_values,
             limit: if is_unlimited { usize::MAX } else { limit },
         })
     }

@@ -60,6 +60,7 @@ use super::port::Port;
 use super::port_spec::PropertySpec;
 use super::property::{Adapted, PropertyInfo, PropertyKind};
 use super::protocol::Protocol;
+use super::spelling::Spelling;
 use super::time::LocalTime;
 use crate::protocol::StateSummary;
 
@@ -318,7 +319,8 @@ impl Invariant {
                     disk: entry.layer.disk.downcast_ref()?,
                 })
             });
-            rule(&views.collect::<Vec<_>>())
+            let views = Vec::from_iter(views);
+            with_readable_error(|| rule(&views))
         };
         Invariant::new::<P>(name, description, Predicate::Global(Rc::new(rule)))
     }
@@ -580,12 +582,18 @@ impl Invariant {
     }
 }
 
+/// Evaluates a rule. If it fails, its message gets the spelling of reports, which must not affect
+/// the result.
+fn with_readable_error(rule: impl Fn() -> InvariantResult) -> InvariantResult {
+    rule().map_err(|message| Spelling::Named.apply(&rule).err().unwrap_or(message))
+}
+
 /// Erases the argument types of a predicate.
 fn erase_type<A: 'static, B: 'static>(
     rule: impl Fn(&A, &B) -> InvariantResult + 'static,
 ) -> Rc<BinaryPredicate> {
     Rc::new(move |a: &dyn Any, b: &dyn Any| match (a.downcast_ref(), b.downcast_ref()) {
-        (Some(a), Some(b)) => rule(a, b),
+        (Some(a), Some(b)) => with_readable_error(|| rule(a, b)),
         _ => Ok(()),
     })
 }

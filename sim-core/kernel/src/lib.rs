@@ -37,9 +37,11 @@ pub mod roles;
 pub mod settings;
 #[doc(hidden)] // For the UDP runtime.
 pub mod shape;
-#[doc(hidden)] // For drivers, and for the code that `#[payload]` generates.
+#[doc(hidden)] // For drivers.
 pub mod spelling;
 pub mod stack;
+#[doc(hidden)] // For drivers, and for the code that `#[payload]` generates.
+pub mod structure;
 pub mod summary;
 pub mod test_harness;
 pub mod text;

@@ -20,6 +20,8 @@ const MAX_LISTED_NODES: usize = 6;
 pub const MAX_SUMMARY_CHARS: usize = 60;
 /// The maximum length of a value in the trace from which a failure is explained, in characters.
 pub const MAX_EXPLAINED_CHARS: usize = 1_000;
+/// The maximum length of a value in a trace file, in characters.
+pub const MAX_WHOLE_CHARS: usize = 100_000;
 
 /// Returns the `Display` output of `value`, truncated to 60 characters and with control characters
 /// replaced. Formatting stops at the limit, so large payloads are cheap to summarize.

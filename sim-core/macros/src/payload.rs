@@ -1,6 +1,6 @@
 //! The expansion of `#[payload]`.
 
-use proc_macro2::TokenStream;
+use proc_macro2::{TokenStream, TokenTree};
 use quote::quote;
 use syn::parse::Parser;
 use syn::{Data, DeriveInput, parse_quote};
@@ -63,6 +63,8 @@ fn try_expand(
             (Some(quote!(::stormglass)), Some(quote!(#[serde(crate = "::stormglass::serde")])))
         }
     };
+    // Only the standard derive can read the fields of a packed struct.
+    let has_standard_debug = dependencies == Dependencies::Direct || is_packed(&input);
     let mut derived_display = None;
     let mut ron_display = None;
     if !has_display && has_display_attribute(&input) {
@@ -70,13 +72,9 @@ fn try_expand(
     } else if !has_display && dependencies == Dependencies::Stormglass {
         ron_display = Some(display_as_ron(input));
     }
-    let (debug, own_display) = match dependencies {
-        Dependencies::Direct => (quote!(Debug), None),
-        Dependencies::Stormglass => (
-            quote!(::stormglass::PayloadDebug),
-            ron_display.is_none().then(|| quote!(#[own_display])),
-        ),
-    };
+    let debug = if has_standard_debug { quote!(Debug) } else { quote!(::stormglass::PayloadDebug) };
+    let own_display =
+        (!has_standard_debug && ron_display.is_none()).then(|| quote!(#[own_display]));
     Ok(quote! {
         #float_error
         #[derive(
@@ -97,6 +95,13 @@ fn has_display_attribute(input: &DeriveInput) -> bool {
         attributes.extend(data.variants.iter().flat_map(|variant| &variant.attrs));
     }
     attributes.iter().any(|it| it.path().is_ident("display"))
+}
+
+fn is_packed(input: &DeriveInput) -> bool {
+    let lists = input.attrs.iter().filter_map(|attribute| attribute.meta.require_list().ok());
+    let mut hints =
+        lists.filter(|list| list.path.is_ident("repr")).flat_map(|list| list.tokens.clone());
+    hints.any(|hint| matches!(hint, TokenTree::Ident(name) if name == "packed"))
 }
 
 fn display_as_ron(mut input: DeriveInput) -> TokenStream {

@@ -15,7 +15,7 @@ use super::examples::service;
 use crate::verdicts::generator::generate_rumors;
 use crate::verdicts::rumors::Rumors;
 
-const DISPATCH: &str = "../../examples/dispatch/scenarios/dispatch.ron";
+pub const DISPATCH: &str = "../../examples/dispatch/scenarios/dispatch.ron";
 
 fn run(registry: &Registry, fields: &str) -> Run {
     let scenario = run::testing::parse(registry, &format!(r#"(name: "s", {fields})"#));

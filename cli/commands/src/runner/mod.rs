@@ -104,8 +104,7 @@ impl RunnerArgs {
 fn run_options(args: &RunnerArgs) -> RunOptions {
     RunOptions {
         check_determinism: args.twice,
-        // The trace is then in memory, where only a typed one has long values.
-        record_types: args.twice,
+        record_whole_values: true,
         strict: args.strict,
         is_interrupted: Some(interrupt::is_requested),
         ..RunOptions::default()

@@ -80,7 +80,11 @@ fn regenerate(
     let create = || TraceFile::create(dir, &header);
     let mut trace = has_trace.then(create).transpose()?;
     let mut run = match &mut trace {
-        Some(trace) => evaluate_into(&scenario, RunOptions::default(), trace.sink()),
+        Some(trace) => evaluate_into(
+            &scenario,
+            RunOptions { record_whole_values: true, ..RunOptions::default() },
+            trace.sink(),
+        ),
         None => evaluate(&scenario, RunOptions::default()),
     };
     diagnose(&scenario, &mut run);

@@ -2,6 +2,7 @@
 
 mod causes;
 mod explain;
+mod rewording;
 mod trials;
 
 pub use explain::most_varied_field;
@@ -24,6 +25,7 @@ pub(super) use trials::trial;
 pub fn diagnose(scenario: &Scenario, run: &mut Run) {
     let is_interrupted = run.stop_reason == StopReason::Interrupted;
     if run.divergence.is_none() && run.hosting_error().is_none() && !is_interrupted {
+        rewording::reword_violations(scenario, run);
         explain(scenario, run, Policy::of(scenario).can_repeat);
     }
     if run.divergence.as_ref().is_some_and(|it| it.lines == [None, None]) {

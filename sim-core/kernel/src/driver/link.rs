@@ -9,6 +9,7 @@ use serde::Serialize;
 use crate::canonical::{Digest, digest};
 use crate::id::NodeId;
 use crate::spelling::{Part, Spelling};
+use crate::structure::parts;
 use crate::summary::{MAX_EXPLAINED_CHARS, summarize_into};
 
 /// The reports of the link layer about the current handler.
@@ -98,7 +99,7 @@ impl LinkMessage {
     pub fn new(message: &(impl Debug + Display + Serialize), spelling: Spelling) -> LinkMessage {
         let mut text = String::new();
         spelling.apply(|| summarize_into(&mut text, message, MAX_EXPLAINED_CHARS));
-        LinkMessage { text, digest: digest(message), parts: spelling.parts(message) }
+        LinkMessage { text, digest: digest(message), parts: parts(message, spelling) }
     }
 }
 

@@ -69,7 +69,7 @@ impl<P: Port> Properties<P> {
             Guarded(always::<P, S>("check", state.clone(), move |state, context, &observation| {
                 let mut checks =
                     Checks { has_checked: false, violation: None, subject: None, nodes };
-                rule(state, observation, &mut checks);
+                Spelling::of_rules().apply(|| rule(state, observation, &mut checks));
                 context.count_if(checks.has_checked);
                 let description = match (checks.violation, observation) {
                     (None, _) => return Ok(()),

@@ -30,7 +30,7 @@ use registry::Registry;
 use run::Shard;
 use run::storage::OutputPath;
 use search::{
-    CheckedAssertion, Gap, InconclusiveReason, MinimizedScenario, SearchPlan, SearchResult,
+    CheckedAssertion, Gap, InconclusiveReason, MinimizedScenario, Search, SearchPlan, SearchResult,
     SearchSeeds, SearchVerdict, search,
 };
 
@@ -115,15 +115,29 @@ pub fn check(
         let check = match check {
             Ok(check) => check,
             Err((unloaded, point)) => {
-                scenarios.push(out.record(args.json, |out| unloaded.report(out, point)).0);
+                let (mut result, report) = out.record(args.json, |out| unloaded.report(out, point));
+                result.report = report;
+                // Another value of the same file shows where its failures are.
+                if let Some(other) =
+                    checks.iter().flatten().find(|other| other.planned_run.file == result.file)
+                {
+                    handout::save(
+                        out,
+                        args.json,
+                        &other.failure_dirs(point).output,
+                        "",
+                        &mut result,
+                    );
+                }
+                scenarios.push(result);
                 continue;
             }
         };
         let budget = deadline.share(check.remaining);
         let (mut result, report) = out.record(args.json, |out| check.run(out, budget));
         result.report = report;
-        if !args.vary.is_empty() {
-            handout::save(out, args.json, &check.failure_dirs().output, &mut result);
+        if !args.vary.is_empty() && !interrupt::is_requested() {
+            check.save_report(out, &mut result);
         }
         if !result.failures.is_empty() {
             deadline.excuse_overrun(budget);
@@ -185,8 +199,21 @@ impl ScenarioCheck<'_> {
         self.point.title(&self.planned_run.scenario.name)
     }
 
-    fn failure_dirs(&self) -> FailureDirs {
-        let name = self.point.file_name(&self.planned_run.scenario.name);
+    fn save_report(&self, out: Console, result: &mut ScenarioResult) {
+        let loader = self.planned_run.loader(self.sources, self.registry);
+        let search = Search { loader, scenario: &self.planned_run.scenario, chaos: None };
+        let explained = handout::explain_failures(search, result);
+        handout::save(
+            out,
+            self.args.json,
+            &self.failure_dirs(self.point).output,
+            &explained,
+            result,
+        );
+    }
+
+    fn failure_dirs(&self, point: &Point) -> FailureDirs {
+        let name = point.file_name(&self.planned_run.scenario.name);
         FailureDirs::named(&name, self.planned_run, self.args.out.as_deref())
     }
 
@@ -274,7 +301,7 @@ impl ScenarioCheck<'_> {
     ) {
         let scenario = &self.planned_run.scenario;
         self.note_varied_settings(out);
-        let dirs = self.failure_dirs();
+        let dirs = self.failure_dirs(self.point);
         let (saved_failures, errors) = dirs.read();
         plan.saved_failures = saved_failures;
         let exits = Mutex::new(Vec::from_iter(errors.into_iter().map(|it| out.report(it))));

@@ -61,12 +61,12 @@ fn cause_and_file(result: &ScenarioResult) -> (String, Option<&str>) {
         let minimized = found.minimized.as_ref();
         file = file.or(minimized.and_then(|minimized| minimized.file.as_deref()));
         let first = minimized.map_or(&found.failure, |minimized| &minimized.failure);
-        causes.extend([first].into_iter().chain(&found.related).map(
-            |failure| match &failure.kind {
+        causes.extend([first, &found.failure].into_iter().chain(&found.related).map(|failure| {
+            match &failure.kind {
                 FailureKind::Panic(Some(place)) => format!("{} at {place}", failure.property),
                 _ => failure.property.clone(),
-            },
-        ));
+            }
+        }));
     }
     for known in &result.search.known_failures {
         causes.extend(known.property.clone());

@@ -40,6 +40,18 @@ pub(super) fn unrelated_steps(
     unrelated
 }
 
+/// Returns whether a step has changed only the entries of other keys.
+pub(super) fn changes_only_other_keys(
+    steps: &Steps<'_>,
+    keys: &Keys<'_>,
+    changes: &Changes,
+    step: usize,
+) -> bool {
+    let changed = changes.get(&step).filter(|changed| !changed.is_empty());
+    changed.is_some_and(|all| all.iter().all(|change| keys.is_about_others(change, steps, step)))
+        && keys.topic_of_step(steps, step) == Topic::OtherKeys
+}
+
 /// Returns, for each step whose changes are known, the steps that last changed a field of its node.
 /// The entry of another key in a collection does not count as a field.
 fn latest_writers(
@@ -53,7 +65,7 @@ fn latest_writers(
         let own = fields.entry(steps.all[step].node).or_default();
         writers.insert(step, own.values().copied().collect());
         let fields = changed.iter().filter(|change| !keys.is_about_others(change, steps, step));
-        own.extend(fields.map(|(field, _)| (field.as_str(), step)));
+        own.extend(fields.map(|change| (change.field.as_str(), step)));
     }
     writers
 }

@@ -7,7 +7,7 @@ use kernel::property::{Deadline, Delayer, Wait};
 use kernel::time::SimTime;
 
 use super::change::Changes;
-use super::dependencies::unrelated_steps;
+use super::dependencies::{changes_only_other_keys, unrelated_steps};
 use super::ignored::does_nothing;
 use super::keys::Topic;
 use super::page::{self, fits_on_page};
@@ -21,6 +21,9 @@ use crate::judge::process_name;
 use crate::plan::interleaving_fault_number;
 use crate::policy::Policy;
 use crate::steps::Steps;
+
+/// Maximum number of steps about other keys that a stuck state adds.
+const RIVALS_MAX: usize = 3;
 
 /// The states of the nodes of a user's protocol.
 #[derive(Default)]
@@ -60,10 +63,19 @@ impl Explainer<'_> {
         let states = self.read_states(&steps, &focus, &selection, needed);
         let changes = &states.changes;
         let mut sources = selection.state_sources(changes);
+        sources.retain(|step| !changes_only_other_keys(&steps, &focus.keys, changes, *step));
         let timer_ends =
             Vec::from_iter(states.stuck.iter().flat_map(|node| node.timers.ending_steps()));
         sources.extend(&timer_ends);
-        let describer = self.describer(&steps, &focus, &states, &sources);
+        if let Some(end) = states.stuck_at {
+            let last = |node| stuck::last_changes(&steps, &focus.keys, changes, node, end);
+            let is_about_others =
+                |step: &usize| focus.keys.topic_of_step(&steps, *step) == Topic::OtherKeys;
+            sources.extend(
+                states.stuck.iter().flat_map(last).filter(is_about_others).take(RIVALS_MAX),
+            );
+        }
+        let describer = self.describer(&steps, &focus, &states, (&selection, &sources));
         if let Some(end) = states.stuck_at {
             let describe = |node| stuck::describe(&describer, node, end, changes);
             explanation.stuck_state = states.stuck.iter().flat_map(describe).collect();
@@ -85,18 +97,21 @@ impl Explainer<'_> {
             && unrelated.is_empty()
             && (!self.shows_states() || fits_on_page(&explanation.long, &explanation.stuck_state));
         if self.shows_states() && !explanation.is_small && selection.are_few(&related) {
-            let rows = Rows::from_iter(related.iter().map(|step| (*step, Vec::new())));
+            let mut rows = Rows::from_iter(related.iter().map(|step| (*step, Vec::new())));
             explanation.short = self.excerpt(&describer, &selection, &rows, changes);
             if !fits_on_page(&explanation.short, &explanation.stuck_state) {
                 let summaries = states.stuck.iter().zip(std::iter::repeat(states.stuck_at));
                 let summaries = summaries
                     .filter_map(|(node, end)| Some(stuck::summarize(&describer, node, end?)));
                 explanation.stuck_state = summaries.collect();
+                // The short form has only the faults that the failure needs, and folds them.
+                rows.retain(|step, _| !steps.all[*step].is_fault());
+                rows.extend(short.into_iter().filter(|(step, _)| steps.all[*step].is_fault()));
                 let brief = page::brief(changes);
                 explanation.short = self.excerpt(&describer, &selection, &rows, &brief);
                 let ranked =
                     ranking::ranked(&steps, &focus, changes, &related, [&sources, &timer_ends]);
-                page::fit(explanation, &steps, &focus, &ranked);
+                page::fit(explanation, &describer, &ranked);
             }
         } else {
             short.retain(|step, _| !unrelated.contains(step));
@@ -143,7 +158,7 @@ impl Explainer<'_> {
         steps: &'a Steps<'a>,
         focus: &'a Focus<'a>,
         states: &States<'_>,
-        sources: &[usize],
+        (selection, sources): (&Selection<'_>, &[usize]),
     ) -> Describer<'a> {
         let mut timer_changes = BTreeSet::new();
         if self.shows_states() {
@@ -152,7 +167,9 @@ impl Explainer<'_> {
         }
         let is_idle = |step: &usize| {
             does_nothing(steps, &states.changes, *step)
-                && (sources.contains(step) || focus.keys.topic_of_step(steps, *step) == Topic::Key)
+                && (sources.contains(step)
+                    || selection.repeating.iter().any(|(example, _)| example == step)
+                    || focus.keys.topic_of_step(steps, *step) == Topic::Key)
         };
         let idle_steps = states.changes.keys().copied().filter(is_idle).collect();
         Describer { scenario: self.scenario, steps, focus, timer_changes, idle_steps }
@@ -268,7 +285,8 @@ fn decisive_changes(
             // The stuck state lacks the fields that have returned to their initial values.
             Some(StuckNode { fields, .. }) if !sources.contains(step) => {
                 !fields.contains(change)
-                    && (is_key || fields.iter().all(|field| !stuck::overlaps(&field.0, &change.0)))
+                    && (is_key
+                        || fields.iter().all(|field| !stuck::overlaps(&field.field, &change.field)))
             }
             _ => is_key,
         });

@@ -12,7 +12,7 @@ use kernel::property::Violation;
 use kernel::spelling::Part;
 use kernel::summary::summary;
 
-use super::change::Change;
+use super::change::{Change, Extent};
 use super::words::has_word;
 use crate::steps::{Action, Steps};
 
@@ -58,7 +58,16 @@ impl<'a> Keys<'a> {
             texts.extend(marked.iter().flat_map(|step| all_texts(steps, *step)));
         }
         let candidates = texts.into_iter().flat_map(|text| keys.parts_of(text));
-        keys.named = named_parts(&candidates.collect(), violation);
+        let message = without_nodes(violation);
+        keys.named = named_parts(&candidates.collect(), violation, &message);
+        // The message can also name a key that the marked steps lack, such as the one that is missing.
+        let is_named_too = |part: &&Part| {
+            keys.named.iter().any(|key| key.type_name == part.type_name)
+                && !keys.named.contains(part)
+                && names(&message, part)
+        };
+        let others = Vec::from_iter(keys.public.iter().copied().filter(is_named_too));
+        keys.named.extend(others);
         keys
     }
 
@@ -85,27 +94,45 @@ impl<'a> Keys<'a> {
         parts.iter().map(|part| self.topic_of_part(part)).max().unwrap_or_default()
     }
 
+    /// Like [`Keys::topic`], but also recognizes other keys in a timer that has only a text. That takes
+    /// a search of all keys.
+    pub(super) fn topic_of_timer(&self, text: &str) -> Topic {
+        let is_other = |part: &&Part| {
+            self.topic_of_part(part) == Topic::OtherKeys
+                && is_distinctive(part)
+                && has_word(text, &part.text)
+        };
+        match self.topic(text) {
+            Topic::NoKey if self.parts_of(text).is_empty() && self.public.iter().any(is_other) => {
+                Topic::OtherKeys
+            }
+            topic => topic,
+        }
+    }
+
     pub(super) fn topic_of_step(&self, steps: &Steps<'_>, step: usize) -> Topic {
         all_texts(steps, step).map(|text| self.topic(text)).max().unwrap_or_default()
     }
 
     /// Returns whether a change of state has one of the keys.
-    pub(super) fn occur_in(&self, (field, change): &Change) -> bool {
-        // A state has no types, and a number in it could be any value, unless it is an index.
+    pub(super) fn occur_in(&self, change: &Change) -> bool {
         self.named.iter().any(|key| {
-            has_word(field, &key.text) || is_distinctive(key) && has_word(change, &key.text)
+            // A state has no types, and a number that replaces another could be any value.
+            let may_be_key = is_distinctive(key) || change.extent != Extent::Value;
+            has_word(&change.field, &key.text) || may_be_key && has_word(&change.text, &key.text)
         })
     }
 
-    /// Returns whether a change of state has none of the keys, but another key of its step.
+    /// Returns whether a change of state concerns only the entries of other keys of its step.
     pub(super) fn is_about_others(&self, change: &Change, steps: &Steps<'_>, step: usize) -> bool {
-        let text = &format!("{} {}", change.0, change.1);
         let mut parts = all_texts(steps, step).flat_map(|text| self.parts_of(text));
-        !self.texts().any(|key| has_word(text, key))
+        let index = &change.field[change.collection().len()..];
+        !self.occur_in(change)
             && parts.any(|part| {
+                let is_entry =
+                    change.extent == Extent::Entries && has_word(&change.text, &part.text);
                 self.topic_of_part(part) == Topic::OtherKeys
-                    && is_distinctive(part)
-                    && has_word(text, &part.text)
+                    && (is_entry || has_word(index, &part.text))
             })
     }
 
@@ -145,20 +172,35 @@ fn holds(container: &Part, key: &Part) -> bool {
         && has_word(&container.text, &key.text)
 }
 
+/// Returns the message of a violation without the numbers of its nodes.
+fn without_nodes(violation: &Violation) -> String {
+    let remove = |text: String, node: &NodeId| text.replace(&node.named().to_string(), "");
+    violation.nodes.iter().fold(violation.message.clone(), remove)
+}
+
+/// Returns whether a message has a part. A string can have either kind of quotes, or none.
+fn names(message: &str, part: &Part) -> bool {
+    has_word(message, &part.text)
+        || has_word(message, &part.text.replace('"', "'"))
+        || !message.contains('"') && has_word(message, part.text.trim_matches('"'))
+}
+
 /// Returns the candidates that are subjects of a violation, or else those that its message has.
-fn named_parts<'a>(candidates: &BTreeSet<&'a Part>, violation: &Violation) -> Vec<&'a Part> {
+fn named_parts<'a>(
+    candidates: &BTreeSet<&'a Part>,
+    violation: &Violation,
+    message: &str,
+) -> Vec<&'a Part> {
     let all = candidates.iter().copied();
     let subjects = all.clone().filter(|part| violation.subjects.contains(&summary(&part.text)));
     let mut named = Vec::from_iter(subjects);
     if named.is_empty() {
-        let without_node =
-            |text: String, node: &NodeId| text.replace(&node.named().to_string(), "");
-        let message = violation.nodes.iter().fold(violation.message.clone(), without_node);
-        // The `Display` of a string has no quotes.
-        named.extend(all.filter(|part| has_word(&message, part.text.trim_matches('"'))));
+        named.extend(all.filter(|part| names(message, part)));
     }
     let is_inside = |inner: &Part, outer: &Part| {
-        inner.text.len() < outer.text.len() && outer.text.contains(&inner.text)
+        // An ID can print like the number from which it was made.
+        let ranks = [inner, outer].map(|part| (part.text.len(), has_own_type(part)));
+        ranks[0] < ranks[1] && outer.text.contains(&inner.text)
     };
     let outermost = named.iter().filter(|part| !named.iter().any(|other| is_inside(part, other)));
     outermost.copied().collect()

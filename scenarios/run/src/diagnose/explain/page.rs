@@ -4,11 +4,9 @@ use std::collections::BTreeSet;
 
 use super::change::Changes;
 use super::keys::Topic;
-use super::rows::clip;
-use super::select::Focus;
+use super::rows::{Describer, clip};
 use crate::explanation::{Excerpt, Explanation, NodeLine, Row, RowKind};
 use crate::report::evidence_lines;
-use crate::steps::Steps;
 
 /// Maximum number of lines of the rows and the stuck state. The rest of a report has about 20.
 const LINES_MAX: usize = 60;
@@ -20,8 +18,8 @@ const CHANGE_CHARS_MAX: usize = 45;
 /// Returns the changes of state with shorter values.
 pub(super) fn brief(changes: &Changes) -> Changes {
     let mut brief = changes.clone();
-    for (_, change) in brief.values_mut().flatten() {
-        *change = clip(change, CHANGE_CHARS_MAX);
+    for change in brief.values_mut().flatten() {
+        change.text = clip(&change.text, CHANGE_CHARS_MAX);
     }
     brief
 }
@@ -32,24 +30,22 @@ pub(super) fn fits_on_page(excerpt: &Excerpt, stuck: &[NodeLine]) -> bool {
 
 /// Reduces the short form to the faults, the labeled steps and the senders of their messages, and as
 /// many of the `ranked` steps as fit.
-pub(super) fn fit(
-    explanation: &mut Explanation,
-    steps: &Steps<'_>,
-    focus: &Focus<'_>,
-    ranked: &[usize],
-) {
+pub(super) fn fit(explanation: &mut Explanation, describer: &Describer<'_>, ranked: &[usize]) {
+    let Describer { steps, focus, idle_steps, .. } = describer;
     let Explanation { short, stuck_state, .. } = explanation;
     let mut all = std::mem::take(&mut short.rows);
     let step_of = |row: &Row| steps.step_of(row.event?);
     let mut repeating =
         Vec::from_iter(all.iter().filter(|row| is_repeating(row)).filter_map(step_of));
-    repeating.sort_by_key(|step| {
-        let topic = focus.keys.topic_of_step(steps, *step);
-        (topic != Topic::Key, topic == Topic::OtherKeys, steps.all[*step].effects.is_empty())
-    });
-    // Further ones are worth their lines only if the key is going in circles.
-    let has_key = |step: &&usize| focus.keys.topic_of_step(steps, **step) == Topic::Key;
-    repeating.truncate(repeating.iter().filter(has_key).count().clamp(1, REPEATING_MAX));
+    // Further ones are worth their lines only if they have the key, or are being ignored.
+    let is_telling = |step: &usize| match focus.keys.topic_of_step(steps, *step) {
+        Topic::Key => true,
+        Topic::NoKey => idle_steps.contains(step),
+        Topic::OtherKeys => false,
+    };
+    repeating.sort_by_key(|step| (!is_telling(step), steps.all[*step].effects.is_empty()));
+    repeating
+        .truncate(repeating.iter().copied().filter(is_telling).count().clamp(1, REPEATING_MAX));
     all.retain(|row| {
         !is_repeating(row) || step_of(row).is_some_and(|step| repeating.contains(&step))
     });

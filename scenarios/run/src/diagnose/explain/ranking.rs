@@ -56,7 +56,8 @@ pub(super) fn ranked(
     let mut ranks = Vec::new();
     for &index in candidates.iter().rev() {
         let topic = focus.keys.topic_of_step(steps, index);
-        let fields = BTreeSet::from_iter(changed(index).iter().map(|(field, _)| top_field(field)));
+        let fields =
+            BTreeSet::from_iter(changed(index).iter().map(|change| top_field(&change.field)));
         let is_new_path = paths.insert((topic, steps.shape(index), fields));
         let mut outputs =
             steps.all[index].effects.iter().filter(|effect| effect.action == Action::Output);
@@ -70,13 +71,13 @@ pub(super) fn ranked(
             }
             _ if is_turning_point => Rank::TurningPoint,
             Topic::Key if is_new_path && is_active(index) => Rank::TurningPoint,
-            _ if sources.contains(&index) && topic != Topic::OtherKeys => Rank::Source,
+            _ if sources.contains(&index) => Rank::Source,
             Topic::Key if is_new_path => Rank::Source,
             Topic::Key => Rank::Key,
             _ if !is_active(index) => continue,
             Topic::NoKey if is_new_path => Rank::Path,
             Topic::NoKey => Rank::Routine,
-            Topic::OtherKeys if sources.contains(&index) => Rank::Path,
+            Topic::OtherKeys if is_new_path => Rank::Path,
             Topic::OtherKeys => Rank::OtherKeys,
         };
         ranks.push((rank, index));

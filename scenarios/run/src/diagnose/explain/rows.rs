@@ -104,7 +104,9 @@ impl Describer<'_> {
         }
         // Unlike a fault with a trigger, a listed crash does not state when it happens.
         let is_listed = step.is_fault() && step.fault() == interleaving_fault_number(self.scenario);
-        let interrupted = step.cause.filter(|it| is_listed && self.steps.all[*it].is_interrupted);
+        // In a user's protocol, the lost effects would also look like a bug.
+        let is_unclear = is_listed || step.is_fault() && !self.scenario.protocol.entry.is_builtin;
+        let interrupted = step.cause.filter(|it| is_unclear && self.steps.all[*it].is_interrupted);
         notes.extend(
             interrupted.map(|_| "any further effects of its last step are lost".to_owned()),
         );
@@ -480,7 +482,7 @@ fn describe_timer_change(change: &TimerChange<'_>) -> (String, Vec<u64>) {
 
 /// Lists the first changes of a state.
 pub(super) fn describe_changes(changes: &[Change]) -> String {
-    let fields = changes.iter().map(|(field, change)| format!("{field} {change}"));
+    let fields = changes.iter().map(Change::to_string);
     first_items(fields, LISTED_MAX).join("; ")
 }
 

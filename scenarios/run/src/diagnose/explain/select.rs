@@ -211,7 +211,7 @@ impl<'a> Selection<'a> {
             for earlier in (0..step).rev().filter(|it| steps[*it].node == steps[step].node) {
                 let changed =
                     changes.get(&earlier).into_iter().flatten().filter(|_| !has_restarted);
-                let new_fields = changed.filter(|it| fields.insert(top_field(&it.0))).count();
+                let new_fields = changed.filter(|it| fields.insert(top_field(&it.field))).count();
                 let is_read = has_restarted || !changes.is_empty();
                 let is_write = !has_write && steps[earlier].has_effect(Action::Write);
                 if (new_fields > 0 || is_write && is_read) && !sources.contains(&earlier) {
@@ -245,7 +245,7 @@ impl<'a> Selection<'a> {
         let texts = steps[step].receipts.iter().map(|it| it.text);
         let strings = texts.flat_map(|it| it.split('"').skip(1).step_by(2));
         let keys = Vec::from_iter(strings.map(|it| format!("\"{it}\"")));
-        let has_key = |(field, change): &Change| {
+        let has_key = |Change { field, text: change, .. }: &Change| {
             keys.iter().any(|it| field.contains(it) || change.contains(it))
         };
         let earlier =
@@ -345,7 +345,7 @@ impl<'a> Selection<'a> {
             faults += usize::from(step.is_fault());
             let others = others.entry(step.node).or_default();
             *others += usize::from(!is_routine(index));
-            let fields = changes.get(&index).into_iter().flatten().map(|(field, _)| field);
+            let fields = changes.get(&index).into_iter().flatten().map(|change| &change.field);
             let place = (faults, *others, steps.route(index));
             is_routine(index).then(|| (place, steps.shape(index), Vec::from_iter(fields)))
         });

@@ -9,11 +9,11 @@ use std::iter::Peekable;
 use engine::sim::AnyEngine;
 use format::Scenario;
 use kernel::id::NodeId;
-use kernel::spelling::{ATOM, RECORD};
+use kernel::structure::{ATOM, RECORD};
 use kernel::summary::summarize_into;
 use registry::engine_builder::RecordedObservation;
 
-use super::change::{Change, Changes};
+use super::change::{Change, Changes, Extent};
 use super::select::Selection;
 use crate::execute::{Inspector, Probes, Variation, execute};
 use crate::steps::Steps;
@@ -49,6 +49,7 @@ pub(super) fn read_changes(
         wanted.extend(own.take(STEPS_MAX));
     }
     let mut reader = StateReader::default();
+    wanted.extend(selection.repeating.iter().map(|(example, _)| *example));
     for index in wanted.iter().chain(required) {
         let step = &steps.all[*index];
         for input in step.input.map(|it| it.id).iter().chain(&step.merged_inputs) {
@@ -219,6 +220,7 @@ impl Value {
         let items = Vec::from_iter(items).join(", ");
         match open {
             '(' if self.name == "Some" => items,
+            '(' if self.name.is_empty() && self.items.len() == 1 => format!("({items},)"),
             '(' => format!("{}({items})", self.name),
             '[' => format!("{}[{items}]", self.name),
             _ => format!("{}{{{items}}}", if is_named { &self.name } else { "" }),
@@ -242,19 +244,20 @@ impl Value {
             let path = field_path(path, name);
             match old_fields.remove(name) {
                 Some(old) => old.diff(value, &path, changes),
-                None => changes.push((path, format!("becomes {}", cut(&value.show(true))))),
+                None => {
+                    changes.push(Change::new(path, format!("becomes {}", cut(&value.show(true)))))
+                }
             }
         }
         for name in old_fields.into_keys() {
-            changes.push((field_path(path, name), "is deleted".to_owned()));
+            changes.push(Change::new(field_path(path, name), "is deleted".to_owned()));
         }
     }
 
     /// Adds the smallest parts that differ. `path` names this value.
     fn diff(&self, new: &Value, path: &str, changes: &mut Vec<Change>) {
-        let mut add = |change: String| {
-            changes.push((if path.is_empty() { "state" } else { path }.to_owned(), change))
-        };
+        let field = || if path.is_empty() { "state" } else { path }.to_owned();
+        let mut add = |text: String| changes.push(Change::new(field(), text));
         let pairs = self.items.iter().zip(&new.items);
         let has_same_keys =
             self.items.len() == new.items.len() && pairs.clone().all(|(a, b)| a.0 == b.0);
@@ -304,7 +307,9 @@ impl Value {
                 })
             });
             let change = Vec::from_iter(removed.into_iter().chain(added)).join(" and ");
-            add(if change.is_empty() { "is reordered".to_owned() } else { change });
+            let text = if change.is_empty() { "is reordered".to_owned() } else { change };
+            let extent = if self.bracket == Some('{') { Extent::Entries } else { Extent::Items };
+            changes.push(Change { field: field(), text, extent });
         }
     }
 }
@@ -385,9 +390,7 @@ mod tests {
             log: Vec::new(),
             peers: [((1, 2), [3, 4].into())].into(),
         };
-        let changes = Vec::from_iter(
-            describe(&old, &new).into_iter().map(|(field, change)| format!("{field} {change}")),
-        );
+        let changes = Vec::from_iter(describe(&old, &new).iter().map(Change::to_string));
         assert_eq!(
             changes,
             ["term 0 → 1", "vote None → (2, \"x: {\")", "log drops \"a\"", "peers[(1, 2)] adds 4"]
@@ -398,7 +401,7 @@ mod tests {
     fn a_new_field_does_not_affect_the_others() {
         let state = |fields: &str| [format!("Node {{\n{}\n}}", fields.replace(", ", ",\n"))];
         let changes = compare(&state("a: 0, b: 0, c: 0"), &state("b: 1, c: 0, d: 2"));
-        let changes = changes.iter().map(|(field, change)| format!("{field} {change}"));
+        let changes = changes.iter().map(Change::to_string);
         assert_eq!(Vec::from_iter(changes), ["b 0 → 1", "d becomes 2", "a is deleted"]);
     }
 
@@ -419,7 +422,7 @@ mod tests {
         fn a_change_on_one_line_stays_visible(before in "[aé]{0,150}", after in "a{0,150}") {
             let state = |term| [format!("State {{ a: {before:?}, term: {term}, b: {after:?} }}")];
             let changes = compare(&state(1), &state(2));
-            let (field, change) = &changes[0];
+            let Change { field, text: change, .. } = &changes[0];
             prop_assert_eq!(field, "state");
             prop_assert!(change.contains("term: 1") && change.contains("term: 2"), "{}", change);
         }
@@ -428,7 +431,7 @@ mod tests {
         fn exactly_the_changed_fields_are_reported(old in states(), new in states()) {
             let changes = describe(&old, &new);
             for (field, is_changed) in [("term", old.term != new.term), ("vote", old.vote != new.vote), ("log", old.log != new.log), ("peers", old.peers != new.peers)] {
-                prop_assert_eq!(changes.iter().any(|it| it.0.starts_with(field)), is_changed, "{:?}", changes);
+                prop_assert_eq!(changes.iter().any(|it| it.field.starts_with(field)), is_changed, "{:?}", changes);
             }
         }
     }

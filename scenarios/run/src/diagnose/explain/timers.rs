@@ -11,7 +11,7 @@ use super::keys::Topic;
 use super::rows::first_items;
 use super::select::Focus;
 use crate::explanation::millis;
-use crate::steps::Steps;
+use crate::steps::{Step, Steps};
 
 /// Maximum number of armed timers, and of lapsed ones, that are listed for a node.
 const ARMED_MAX: usize = 6;
@@ -61,12 +61,15 @@ impl<'a> StuckTimers<'a> {
         let mut kinds = BTreeSet::from_iter(armed.iter().map(|text| first_word(text)));
         let mut lapses = lapses(steps, node, end);
         lapses.sort_by_key(|lapse| std::cmp::Reverse(lapse.step));
-        lapses.retain(|lapse| match focus.keys.topic(lapse.text) {
+        let is_listed = |lapse: &Lapse<'a>| match focus.keys.topic(lapse.text) {
             Topic::Key => true,
             Topic::OtherKeys => false,
-            Topic::NoKey => kinds.insert(first_word(lapse.text)),
-        });
-        lapses.truncate(LAPSED_MAX);
+            Topic::NoKey => {
+                kinds.insert(first_word(lapse.text))
+                    && focus.keys.topic_of_timer(lapse.text) == Topic::NoKey
+            }
+        };
+        let lapses = Vec::from_iter(lapses.into_iter().filter(is_listed).take(LAPSED_MAX));
         let is_suspect =
             |lapse: &Lapse<'_>| armed.is_empty() || focus.keys.topic(lapse.text) == Topic::Key;
         let suspects = lapses.iter().copied().filter(is_suspect).collect();
@@ -94,10 +97,14 @@ impl<'a> StuckTimers<'a> {
             _ => format!("waits for the timers {}", armed.join(", ")),
         };
         for Lapse { text: timer, step, end } in &self.lapses {
-            text += &format!("; {timer} {end} at {}", millis(steps.all[*step].at));
+            text += &format!("; timer {timer} {end} at {}", millis(steps.all[*step].at));
         }
         text
     }
+}
+
+fn is_crash(step: &Step<'_>) -> bool {
+    step.input.is_some_and(|input| matches!(input.kind, Kind::Crash(_)))
 }
 
 /// Returns the timers of a node that have been armed, but no longer are at the time `end`.
@@ -109,7 +116,7 @@ fn lapses<'a>(steps: &Steps<'a>, node: NodeId, end: SimTime) -> Vec<Lapse<'a>> {
         let lapse = |text: &'a str, end: End| (text, Lapse { text, step: index, end });
         if step.is_timer() {
             lapsed.extend(armed.take(steps.input_text(index)).map(|text| lapse(text, End::Fired)));
-        } else if step.input.is_some_and(|input| matches!(input.kind, Kind::Crash(_))) {
+        } else if is_crash(step) {
             lapsed
                 .extend(std::mem::take(&mut armed).into_iter().map(|text| lapse(text, End::Lost)));
         }
@@ -126,7 +133,8 @@ fn lapses<'a>(steps: &Steps<'a>, node: NodeId, end: SimTime) -> Vec<Lapse<'a>> {
 }
 
 /// Returns the events that arm the timers on the way to a labeled step, and those that arm or cancel
-/// a timer with a key. A timer that only arms itself again is evident from its next row.
+/// a timer in a step with the key, so that a reader can see where one is missing. A timer that is
+/// only postponed, or that arms itself again, is left out.
 pub(super) fn decisive_changes(steps: &Steps<'_>, focus: &Focus<'_>) -> BTreeSet<u64> {
     let labeled = focus.labels.keys();
     let firings = labeled.filter_map(|step| steps.latest_timer(*step));
@@ -136,15 +144,19 @@ pub(super) fn decisive_changes(steps: &Steps<'_>, focus: &Focus<'_>) -> BTreeSet
     for (index, step) in steps.all.iter().enumerate() {
         let fired = step.is_timer().then(|| steps.input_text(index));
         armed.remove(&(step.node, fired.unwrap_or_default()));
-        let keyed = step.timers.iter().filter(|change| focus.keys.topic(change.text) == Topic::Key);
-        for change in keyed {
+        if is_crash(step) {
+            armed.retain(|(node, _)| *node != step.node);
+        }
+        let is_relevant =
+            !step.timers.is_empty() && focus.keys.topic_of_step(steps, index) == Topic::Key;
+        for change in &step.timers {
             let timer = (step.node, change.text);
-            if change.duration.is_some() {
-                armed.insert(timer);
-                events.extend((fired != Some(change.text)).then_some(change.event));
-            } else if armed.remove(&timer) {
-                events.insert(change.event);
-            }
+            let is_news = match change.duration {
+                Some(_) => armed.insert(timer) && fired != Some(change.text),
+                None => armed.remove(&timer),
+            };
+            let is_other = || focus.keys.topic(change.text) == Topic::OtherKeys;
+            events.extend((is_relevant && is_news && !is_other()).then_some(change.event));
         }
     }
     events

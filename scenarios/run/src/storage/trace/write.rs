@@ -149,10 +149,6 @@ impl<W: Write + Send> TraceSink for TraceWriter<W> {
         }
     }
 
-    fn needs_whole_values(&self) -> bool {
-        true
-    }
-
     fn finish(&mut self, omitted: u64) {
         self.omitted = omitted;
     }

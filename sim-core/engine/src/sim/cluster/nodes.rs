@@ -10,6 +10,7 @@ use kernel::id::{NodeId, VersionId};
 use kernel::invariant::{NodeLayer, NodeStatus};
 use kernel::protocol::{NetworkStack, Protocol, StateSummary};
 use kernel::spelling::Spelling;
+use kernel::structure::as_nested;
 use kernel::wire;
 
 use crate::sim::footprint::{SizeEstimator, accounted_size};
@@ -76,7 +77,7 @@ impl dyn Nodes + '_ {
     pub fn format_layers(&self, node: NodeId) -> Vec<String> {
         let layers = self.layers(node);
         let states = layers.iter().map(|layer| format!("{:#?}", layer.layer.state()));
-        Spelling::Itemized.apply(|| states.collect())
+        Spelling::Itemized.apply(|| as_nested(|| states.collect()))
     }
 
     /// Returns the `Debug` text of a node's state, with one line for each stacked layer and one for
@@ -95,7 +96,7 @@ impl dyn Nodes + '_ {
         let mut index = 0;
         self.visit_state(node, &mut |label, part| {
             text.extend([if index == 0 { "" } else { "\n" }, label]);
-            Spelling::Named.apply(|| append(index, part, &mut text));
+            Spelling::Named.apply(|| as_nested(|| append(index, part, &mut text)));
             index += 1;
         });
         text

@@ -1,12 +1,15 @@
 //! The `Debug` of a user's payload, which `#[payload]` describes with a [`Structure`].
 
+mod parts;
+
 use std::any::type_name;
 use std::cell::RefCell;
 use std::fmt::{self, Debug, Display, Formatter, from_fn};
 
-use super::Spelling;
-use super::parts::{is_collecting_parts, note_part, replace_nesting};
-use crate::summary::{MAX_EXPLAINED_CHARS, summarize_into};
+use crate::spelling::{Spelling, is_collecting_parts, note_part, replace_nesting};
+use crate::summary::{MAX_WHOLE_CHARS, summarize_into};
+
+pub use parts::parts;
 
 /// The names of the pairs in which [`Spelling::Itemized`] prints the text of a payload, as a JSON
 /// string, and its fields. An atom has a `Display` of its own.
@@ -16,6 +19,8 @@ pub const RECORD: &str = "#Record";
 
 /// Maximum length of the text in such a pair, in characters.
 const LABEL_CHARS_MAX: usize = 200;
+/// The nesting beyond which a payload prints its fields.
+const DEPTH_MAX: usize = 32;
 
 /// A struct, or a variant of an enum.
 pub struct Structure<'a> {
@@ -45,18 +50,41 @@ impl<'a> Field<'a> {
     }
 }
 
-thread_local! {
-    /// The types whose own `Display` is running, each with whether that has called its `Debug`.
-    static DISPLAYING: RefCell<Vec<(&'static str, bool)>> = const { RefCell::new(Vec::new()) };
+/// A value that is being formatted.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Enclosing {
+    /// A state, or a payload that prints its fields.
+    Fields,
+    /// A payload whose own `Display` is running, with its address and whether that has called its
+    /// `Debug`.
+    Display(&'static str, usize, bool),
 }
 
-/// A guard that removes the last entry of [`DISPLAYING`], also if that `Display` panics.
-struct Displaying;
+thread_local! {
+    /// The values around the current one, the outermost first.
+    static ENCLOSING: RefCell<Vec<Enclosing>> = const { RefCell::new(Vec::new()) };
+}
 
-impl Drop for Displaying {
-    fn drop(&mut self) {
-        DISPLAYING.with_borrow_mut(Vec::pop);
+/// A guard that removes the last entry of [`ENCLOSING`], also if a user's `Display` panics.
+struct Entered;
+
+impl Entered {
+    fn new(value: Enclosing) -> Entered {
+        ENCLOSING.with_borrow_mut(|values| values.push(value));
+        Entered
     }
+}
+
+impl Drop for Entered {
+    fn drop(&mut self) {
+        ENCLOSING.with_borrow_mut(Vec::pop);
+    }
+}
+
+/// Calls `format`, all of whose payloads are parts of a larger value, such as a state.
+pub fn as_nested<R>(format: impl FnOnce() -> R) -> R {
+    let _entered = Entered::new(Enclosing::Fields);
+    format()
 }
 
 impl Structure<'_> {
@@ -93,6 +121,7 @@ impl Structure<'_> {
         if let Some(text) = self.own_text() {
             return f.write_str(&text);
         }
+        let _entered = Entered::new(Enclosing::Fields);
         if let (true, [only]) = (self.is_newtype, self.fields) {
             return write!(f, "{:?}", only.value);
         }
@@ -119,6 +148,7 @@ impl Structure<'_> {
     }
 
     fn note_parts(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        let _entered = Entered::new(Enclosing::Fields);
         let is_nested = replace_nesting(true);
         if is_nested {
             note_part(self.type_name, &from_fn(|f| self.write_line(f)));
@@ -134,24 +164,33 @@ impl Structure<'_> {
         result
     }
 
-    /// Returns the text of the type's own `Display`, unless that is built on this `Debug`.
+    /// Returns the text of the type's own `Display`, unless that is already running.
     fn own_text(&self) -> Option<String> {
         let own = self.own?;
-        let is_reentered = DISPLAYING.with_borrow_mut(|running| {
-            let outer = running.iter_mut().find(|(name, _)| *name == self.type_name);
-            let is_reentered = outer.map(|(_, calls_debug)| *calls_debug = true).is_some();
-            running.extend((!is_reentered).then_some((self.type_name, false)));
-            is_reentered
+        let address = std::ptr::from_ref(own).addr();
+        let running = |calls_debug: bool| Enclosing::Display(self.type_name, address, calls_debug);
+        let depth = ENCLOSING.with_borrow_mut(|values| {
+            let is_same = |value: &&mut Enclosing| [running(false), running(true)].contains(value);
+            match values.iter_mut().find(is_same) {
+                Some(outer) => {
+                    *outer = running(true);
+                    None
+                }
+                None => Some(values.len()),
+            }
         });
-        if is_reentered {
-            return None;
-        }
-        let _displaying = Displaying;
+        // A `Display` that calls the `Debug` of a copy would never end.
+        let depth = depth.filter(|depth| *depth < DEPTH_MAX)?;
+        let _entered = Entered::new(running(false));
         let mut text = String::new();
-        summarize_into(&mut text, own, MAX_EXPLAINED_CHARS);
-        DISPLAYING
-            .with_borrow(|running| running.last() == Some(&(self.type_name, false)))
-            .then_some(text)
+        summarize_into(&mut text, own, MAX_WHOLE_CHARS);
+        // Such a call of the outermost value comes from its `Display`, which adds the rest itself.
+        let is_called_by_display =
+            depth == 0 && ENCLOSING.with_borrow(|values| values.last() == Some(&running(true)));
+        let is_ambiguous = Spelling::current() == Spelling::Numbered
+            && self.is_newtype
+            && (text.starts_with('"') || text.parse::<i128>().is_ok());
+        (!is_called_by_display && !is_ambiguous).then_some(text)
     }
 }
 
