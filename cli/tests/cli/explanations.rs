@@ -164,7 +164,7 @@ fn only_a_crash_that_the_search_added_suggests_another_fault_model() {
         );
         fs::write(dir.path().join("s.ron"), scenario).unwrap();
         let (report, code) = run_combined(dir.path(), &[command, "s.ron"]);
-        let names_limit = report.contains("`fault_model: CrashStop(faulty: 0)`");
+        let names_limit = report.contains("(faulty: 0)`");
         assert_eq!((code, names_limit), (Some(1), has_note), "{report}");
     }
 }

@@ -157,7 +157,7 @@ def _format(value: Any, enclosing: tuple[int, ...]) -> str:
     elif isinstance(value, tuple) and not hasattr(value, "_fields"):
         brackets, items = ("(", ")"), list(map(show, value))
         if not any("\n" in item for item in items):
-            return f"({', '.join(items)})"
+            return f"({items[0]},)" if len(items) == 1 else f"({', '.join(items)})"
     else:
         shown = fields_of(value) if isinstance(value, tuple) else attributes(value)
         if isinstance(value, Node):

@@ -94,7 +94,7 @@ pub struct Excerpt {
 
 /// The steps about other keys than those of a violation.
 #[derive(Clone, Debug, Display, PartialEq, Serialize, Deserialize)]
-#[display("{steps} about other keys than {}", keys.join(", "))]
+#[display("{steps} about keys other than {}", keys.join(", "))]
 pub struct OtherKeys {
     /// Their number.
     pub steps: usize,

@@ -60,9 +60,12 @@ pub(super) fn is_due_to_long_timeouts(
     let mut patient = scenario.clone();
     patient.environment.stop.events = event_limit;
     // The longest timeout can come only in the continuation.
-    let continued =
-        failed.continuation.filter(|_| failed.longest_resend_timeout > SimDuration::ZERO);
-    let end = continued.map_or(scenario.stop.at, |extent| extent.at.since(SimTime::ZERO));
+    let end = match failed.continuation {
+        Some(extent) if failed.longest_resend_timeout > SimDuration::ZERO => {
+            extent.at.since(SimTime::ZERO)
+        }
+        _ => scenario.stop.at,
+    };
     patient.environment.stop.at = end.max(scenario.stop.at).saturating_add(wait);
     for assertion in &mut patient.environment.expect {
         if let Some(deadline) = assertion.deadline() {

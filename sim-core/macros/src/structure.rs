@@ -43,8 +43,8 @@ pub(crate) fn expand(mut input: DeriveInput) -> TokenStream {
     }
 }
 
-/// Requires `Debug` of each type parameter and of each field with an associated type, as the standard
-/// derive does.
+/// Requires `Debug` of each type parameter and of each field with an associated type, as the
+/// standard derive does.
 fn add_bounds(input: &mut DeriveInput) {
     let parameters =
         Vec::from_iter(input.generics.type_params().map(|parameter| parameter.ident.clone()));

@@ -42,8 +42,8 @@ fn display_attributes_replace_ron() {
 
 /// Defines the same types with `#[payload]` and with the standard `Debug`.
 macro_rules! shapes {
-    ($module:ident, #[$attribute:meta]) => {
-        #[allow(dead_code, reason = "only `Debug` reads the fields")]
+    ($(#[$lint:meta])? $module:ident, #[$attribute:meta]) => {
+        $(#[$lint])?
         mod $module {
             use super::*;
 
@@ -71,7 +71,7 @@ macro_rules! shapes {
 }
 
 shapes!(payloads, #[payload]);
-shapes!(derived, #[derive(Debug)]);
+shapes!(#[expect(dead_code, reason = "only `Debug` reads the fields")] derived, #[derive(Debug)]);
 
 #[test]
 fn a_protocol_sees_the_derived_debug() {

@@ -74,7 +74,7 @@ fn a_report_has_the_steps_of_its_key_and_counts_the_others() {
         ];
         assert_eq!(Vec::from_iter(rows), expected, "seed {seed}");
         // Each other order has a request, two receipts and a timer.
-        let omitted = format!("without {} about other keys than {ignored}", 4 * (count - 1));
+        let omitted = format!("without {} about keys other than {ignored}", 4 * (count - 1));
         assert!(words(&report, None).contains(&omitted), "seed {seed}: {report}");
     }
 }
@@ -107,7 +107,7 @@ fn the_message_of_a_violation_names_its_key() {
         None,
     );
     assert!(text.contains("Placed(order-7) twice"), "{text}");
-    assert!(text.contains("without 3 about other keys than order-7"), "{text}");
+    assert!(text.contains("without 3 about keys other than order-7"), "{text}");
 }
 
 #[test]

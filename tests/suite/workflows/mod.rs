@@ -19,6 +19,7 @@ mod prerequisites;
 #[cfg(unix)]
 mod programs_recover;
 mod project;
+#[cfg(unix)]
 mod reports_can_be_handed_out;
 mod runs_replay;
 mod saved_failures_are_tests;

@@ -40,10 +40,12 @@ fn lab(assertion: &str) -> Project {
     project
 }
 
-#[cfg(unix)]
 #[test]
 fn the_payloads_of_a_minimized_run_are_in_order() {
-    for seed in (0..8).filter(|_| has_python()) {
+    if !has_python() {
+        return;
+    }
+    for seed in 0..8 {
         let mut project = lab("always fifo_order");
         let (_, report) = project.execute(&["check", FILE, &format!("--seed={seed}")]);
         let requests = report.lines().filter(|line| line.contains("  request Multicast"));
@@ -56,11 +58,13 @@ fn the_payloads_of_a_minimized_run_are_in_order() {
     }
 }
 
-#[cfg(unix)]
 #[test]
 fn each_value_gets_a_report_that_keeps_the_stated_model_and_deadline() {
+    if !has_python() {
+        return;
+    }
     let mut longer_deadlines = 0;
-    for seed in (0..6).filter(|_| has_python()) {
+    for seed in 0..6 {
         let mut project = lab("eventually agreement within 5s");
         let code = "if self.relays or sender == self.id:";
         // Only a run with a longer workload or a walk has a longer deadline, and ten payloads need one.
@@ -81,13 +85,15 @@ fn each_value_gets_a_report_that_keeps_the_stated_model_and_deadline() {
         project.execute(&[&arguments[..], &["--seeds=5"]].concat());
         assert!(!project.read("lab-false.failures/report.txt").contains('✘'));
     }
-    assert!(longer_deadlines > 0 || !has_python());
+    assert!(longer_deadlines > 0);
 }
 
-#[cfg(unix)]
 #[test]
 fn a_search_of_the_trace_finds_the_end_of_a_long_value() -> Result<(), String> {
-    for length in [0, 50, 900, 5_000, 50_000].into_iter().filter(|_| has_python()) {
+    if !has_python() {
+        return Ok(());
+    }
+    for length in [0, 50, 900, 5_000, 50_000] {
         let mut project = lab("always no_duplication");
         // A reliable link would split the message.
         project.write("node.py", &CODE.replace("Reliable", "FairLoss"));

@@ -199,7 +199,9 @@ function renderViolation(assertion: AssertionResult, evidence: HTMLElement[]): H
 
   const section = el("section", { class: "violation" });
   if (assertion.as_expected) section.classList.add("expected");
-  section.append(el("h2", {}, el("span", { "aria-hidden": true }, "✘ "), assertion.stated ?? assertion.expect));
+  section.append(
+    el("h2", {}, el("span", { "aria-hidden": true }, "✘ "), assertion.stated ?? assertion.expect),
+  );
   for (const claim of claims(assertion)) section.append(el("p", { class: "message" }, claim));
   section.append(...assertion.breakdown.map(renderIndented), definition, ...evidence);
   return section;

@@ -139,7 +139,7 @@ export class Run {
   /** Returns the description of an event's fault, such as `faults[0]: crash after 2 sends`. */
   faultOf(event: number): string {
     const name = this.metadata.faults[this.fault[event]];
-    // Its description is that of all its steps, and says nothing about this one.
+    // The description of an interleaving covers all its steps.
     if (name?.id === "interleaving") return "a step that the scenario lists";
     return name ? [name.id, name.description].filter(Boolean).join(": ") : "the network";
   }

@@ -13,9 +13,11 @@ use crate::execute::drive;
 use crate::judge::{AssertionResult, Run};
 
 pub(super) fn reword_violations(scenario: &Scenario, run: &mut Run) {
-    let is_own = !scenario.protocol.entry.is_builtin && scenario.protocol.nodes == NodeKind::Native;
+    if scenario.protocol.entry.is_builtin || scenario.protocol.nodes != NodeKind::Native {
+        return;
+    }
     let events = run.assertions.iter().filter_map(AssertionResult::violating_event);
-    let Some(last) = events.map(|moment| moment.event).max().filter(|_| is_own) else { return };
+    let Some(last) = events.map(|moment| moment.event).max() else { return };
     let verdicts = drive(scenario, |runner| {
         Spelling::Named.apply_to_rules(|| runner.run_until(Breakpoint::event(last)));
         runner.verdicts()

@@ -485,7 +485,8 @@ impl Trace {
         for event in &self.events {
             let is_value =
                 !matches!(event.kind, TraceEventKind::Log(_) | TraceEventKind::Upgrade { .. });
-            if let Some(id) = event.kind.fields().text.filter(|_| is_value)
+            if is_value
+                && let Some(id) = event.kind.fields().text
                 && let Some(text) = self.strings.get_mut(id.0 as usize)
                 && text.len() > MAX_SUMMARY_CHARS
                 && text.chars().nth(MAX_SUMMARY_CHARS).is_some()

@@ -24,7 +24,7 @@ pub fn parts(value: &dyn Debug, spelling: Spelling) -> Vec<Part> {
     let text = format_args!("{value:?}");
     let format = || summarize_into(&mut String::new(), &text, VALUE_CHARS_MAX);
     let mut parts = spelling.apply(|| collect_parts(format));
-    // Almost every message has a node or a flag, so those tell no two subjects apart.
+    // Almost every message has a node or a flag, so neither can be a key.
     parts.retain(|part| ![type_name::<NodeId>(), type_name::<bool>()].contains(&part.type_name));
     for part in &mut parts {
         let whole = std::mem::take(&mut part.text);

@@ -51,8 +51,8 @@ pub(super) fn does_nothing(steps: &Steps<'_>, changes: &Changes, index: usize) -
         && changes.get(&index).is_some_and(Vec::is_empty)
 }
 
-/// Returns the first message that a node ignored while the timer of the step `firing` was armed. If a
-/// message armed that timer, the node waited for the next one of that kind and sender.
+/// Returns the first message that a node ignored while the timer of the step `firing` was armed.
+/// If a message armed that timer, the node waited for the next one of that kind and sender.
 pub(super) fn ignored_while_waiting(
     steps: &Steps<'_>,
     changes: &Changes,

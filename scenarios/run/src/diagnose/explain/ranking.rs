@@ -3,14 +3,17 @@
 //! The defect is on some path through the code, so one step of each path tells more than several of
 //! one. The latest is the likeliest to have taken its path wrongly.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use engine::trace::TraceEventKind as Kind;
 
 use super::change::{Changes, top_field};
 use super::keys::Topic;
-use super::select::Focus;
+use super::select::{FailureKind, Focus};
 use crate::steps::{Action, Steps};
+
+/// The number of steps on one path beyond which further ones tell nothing.
+const OCCURRENCES_MAX: usize = 3;
 
 /// The reason to show a step, from the strongest to the weakest.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -52,13 +55,19 @@ pub(super) fn ranked(
             after_restarts.insert(index);
         }
     }
-    let mut paths = BTreeSet::new();
+    let mut paths: BTreeMap<_, usize> = BTreeMap::new();
     let mut ranks = Vec::new();
-    for &index in candidates.iter().rev() {
+    let is_in_time = |step: &&usize| {
+        focus.kind != FailureKind::Never
+            || focus.deadline.is_none_or(|end| steps.all[**step].at <= end)
+    };
+    for &index in candidates.iter().rev().filter(is_in_time) {
         let topic = focus.keys.topic_of_step(steps, index);
         let fields =
             BTreeSet::from_iter(changed(index).iter().map(|change| top_field(&change.field)));
-        let is_new_path = paths.insert((topic, steps.shape(index), fields));
+        let occurrences = paths.entry((topic, steps.shape(index), fields)).or_default();
+        *occurrences += 1;
+        let is_new_path = *occurrences == 1;
         let mut outputs =
             steps.all[index].effects.iter().filter(|effect| effect.action == Action::Output);
         let changes_key = changed(index).iter().any(|change| focus.keys.occur_in(change));
@@ -73,6 +82,7 @@ pub(super) fn ranked(
             Topic::Key if is_new_path && is_active(index) => Rank::TurningPoint,
             _ if sources.contains(&index) => Rank::Source,
             Topic::Key if is_new_path => Rank::Source,
+            _ if *occurrences > OCCURRENCES_MAX && !changes_key => continue,
             Topic::Key => Rank::Key,
             _ if !is_active(index) => continue,
             Topic::NoKey if is_new_path => Rank::Path,
