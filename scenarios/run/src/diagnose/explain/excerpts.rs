@@ -96,27 +96,29 @@ impl Explainer<'_> {
             && selection.fits_whole()
             && unrelated.is_empty()
             && (!self.shows_states() || fits_on_page(&explanation.long, &explanation.stuck_state));
-        if self.shows_states() && !explanation.is_small && selection.are_few(&related) {
-            let mut rows = Rows::from_iter(related.iter().map(|step| (*step, Vec::new())));
-            explanation.short = self.excerpt(&describer, &selection, &rows, changes);
-            if !fits_on_page(&explanation.short, &explanation.stuck_state) {
-                let summaries = states.stuck.iter().zip(std::iter::repeat(states.stuck_at));
-                let summaries = summaries
-                    .filter_map(|(node, end)| Some(stuck::summarize(&describer, node, end?)));
-                explanation.stuck_state = summaries.collect();
-                // The short form has only the faults that the failure needs, and folds them.
-                rows.retain(|step, _| !steps.all[*step].is_fault());
-                rows.extend(short.into_iter().filter(|(step, _)| steps.all[*step].is_fault()));
-                let brief = page::brief(changes);
-                explanation.short = self.excerpt(&describer, &selection, &rows, &brief);
-                let ranked =
-                    ranking::ranked(&steps, &focus, changes, &related, [&sources, &timer_ends]);
-                page::fit(explanation, &describer, &ranked);
-            }
+        short.retain(|step, _| !unrelated.contains(step));
+        let needs_page = self.shows_states() && !explanation.is_small;
+        let mut rows = short.clone();
+        explanation.short = if needs_page && selection.are_few(&related) {
+            rows = Rows::from_iter(related.iter().map(|step| (*step, Vec::new())));
+            self.excerpt(&describer, &selection, &rows, changes)
         } else {
-            short.retain(|step, _| !unrelated.contains(step));
             let decisive = decisive_changes(&steps, &selection, &states, &sources);
-            explanation.short = self.excerpt(&describer, &selection, &short, &decisive);
+            self.excerpt(&describer, &selection, &rows, &decisive)
+        };
+        if needs_page && !fits_on_page(&explanation.short, &explanation.stuck_state) {
+            if let Some(end) = states.stuck_at {
+                let summarize = |node| stuck::summarize(&describer, node, end);
+                explanation.stuck_state = states.stuck.iter().map(summarize).collect();
+            }
+            // The short form has only the faults that the failure needs, and folds them.
+            rows.retain(|step, _| !steps.all[*step].is_fault());
+            rows.extend(short.into_iter().filter(|(step, _)| steps.all[*step].is_fault()));
+            explanation.short = self.excerpt(&describer, &selection, &rows, &page::brief(changes));
+            let candidates = Vec::from_iter(rows.into_keys());
+            let ranked =
+                ranking::ranked(&steps, &focus, changes, &candidates, [&sources, &timer_ends]);
+            page::fit(explanation, &describer, &ranked);
         }
         explanation.short.omitted = (!unrelated.is_empty()).then(|| OtherKeys {
             steps: unrelated.len(),
